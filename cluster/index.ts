@@ -63,6 +63,7 @@ export type {
 export type { Replication } from "./placement/replication.ts";
 export type {
   AddressCalls,
+  ConnectionTrust,
   LinkSecurity,
   NodeCallHandler,
   NodeCallOptions,
@@ -71,6 +72,5 @@ export type {
   NodeTransportOptions,
   PeerStatus,
   ToolCall,
-  ToolWitness,
-  Trust,
+  ToolCallAuditor,
 } from "./transport/index.ts";

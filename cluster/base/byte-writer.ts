@@ -148,7 +148,7 @@ export class ByteWriter {
   }
 
   /** Reserves `count` bytes, and returns a view of them that the caller must fill immediately. */
-  leaveRoom(count: number): Uint8Array {
+  reserveView(count: number): Uint8Array {
     this.#reserve(count);
     this.#position += count;
     return this.#bytes.subarray(this.#position - count, this.#position);

@@ -17,46 +17,46 @@ const RENEWAL = { removals: 32, perKey: 4 };
  * them. So the keys move to a new, young `Map` from time to time.
  */
 export class ChurningMap<K, V> {
-  #places = new Map<K, number>();
+  #slots = new Map<K, number>();
   readonly #values: (V | undefined)[] = [];
   readonly #free: number[] = [];
   #removals = 0;
 
   get size(): number {
-    return this.#places.size;
+    return this.#slots.size;
   }
 
   get(key: K): V | undefined {
-    const place = this.#places.get(key);
-    return place === undefined ? undefined : this.#values[place];
+    const slot = this.#slots.get(key);
+    return slot === undefined ? undefined : this.#values[slot];
   }
 
   has(key: K): boolean {
-    return this.#places.has(key);
+    return this.#slots.has(key);
   }
 
   /** Sets a key's value, and returns the previous value. */
   set(key: K, value: V): V | undefined {
-    let place = this.#places.get(key);
-    if (place === undefined) {
-      place = this.#free.pop() ?? this.#values.push(undefined) - 1;
-      this.#places.set(key, place);
+    let slot = this.#slots.get(key);
+    if (slot === undefined) {
+      slot = this.#free.pop() ?? this.#values.push(undefined) - 1;
+      this.#slots.set(key, slot);
     }
-    const replaced = this.#values[place];
-    this.#values[place] = value;
+    const replaced = this.#values[slot];
+    this.#values[slot] = value;
     return replaced;
   }
 
   /** Removes an entry, and returns its value. */
   take(key: K): V | undefined {
-    const place = this.#places.get(key);
-    if (place === undefined) return undefined;
-    const value = this.#values[place];
-    this.#places.delete(key);
-    this.#values[place] = undefined;
-    this.#free.push(place);
-    if (++this.#removals > RENEWAL.removals + RENEWAL.perKey * this.#places.size) {
-      this.#places = new Map(this.#places);
+    const slot = this.#slots.get(key);
+    if (slot === undefined) return undefined;
+    const value = this.#values[slot];
+    this.#slots.delete(key);
+    this.#values[slot] = undefined;
+    this.#free.push(slot);
+    if (++this.#removals > RENEWAL.removals + RENEWAL.perKey * this.#slots.size) {
+      this.#slots = new Map(this.#slots);
       this.#removals = 0;
     }
     return value;
@@ -70,18 +70,18 @@ export class ChurningMap<K, V> {
   }
 
   clear(): void {
-    this.#places.clear();
+    this.#slots.clear();
     this.#values.length = 0;
     this.#free.length = 0;
   }
 
   /** A copy of all keys. */
   keys(): K[] {
-    return [...this.#places.keys()];
+    return [...this.#slots.keys()];
   }
 
   /** Returns a copy of all values, in the order in which their keys were inserted. */
   values(): V[] {
-    return Array.from(this.#places.values(), (place) => this.#values[place] as V);
+    return Array.from(this.#slots.values(), (slot) => this.#values[slot] as V);
   }
 }

@@ -28,7 +28,7 @@ const PRIMITIVES = {
 export type Primitive = keyof typeof PRIMITIVES;
 
 /** A field of a message, with the variable names of its codec and value in the generated source. */
-interface Place {
+interface CompiledField {
   readonly name: string;
   readonly field: Field<unknown>;
   readonly codecName: string;
@@ -49,19 +49,22 @@ export function compileMessage<T>(
   fields: Readonly<Record<string, Field<unknown>>>,
   keepsUnknown = false,
 ): Codec<T> {
-  const places = Object.entries(fields).map(([name, field], i) => ({
+  const compiledFields = Object.entries(fields).map(([name, field], i) => ({
     name,
     field,
     codecName: `codec${i}`,
     valueName: `value${i}`,
   }));
-  const codecs = places.map(({ codecName, field }) => [codecName, field.codec]);
-  const initials = places.map(({ valueName, field }) => [`${valueName}Initial`, field.initial]);
+  const codecs = compiledFields.map(({ codecName, field }) => [codecName, field.codec]);
+  const initials = compiledFields.map(({ valueName, field }) => [
+    `${valueName}Initial`,
+    field.initial,
+  ]);
   const named = Object.fromEntries([...codecs, ...initials]);
   const scope = { ...named, UNKNOWN, fail, failIncomplete } as Scope;
   return compileLater(scope, () => ({
-    write: messageWriter(places, keepsUnknown),
-    read: messageReader(places, keepsUnknown),
+    write: messageWriter(compiledFields, keepsUnknown),
+    read: messageReader(compiledFields, keepsUnknown),
   }));
 }
 
@@ -97,13 +100,15 @@ function compileLater<T>(
   return codec as unknown as Codec<T>;
 }
 
-function messageWriter(places: readonly Place[], keepsUnknown: boolean): string {
-  const lines = places.map((place) => writeField(place, `value[${JSON.stringify(place.name)}]`));
+function messageWriter(compiledFields: readonly CompiledField[], keepsUnknown: boolean): string {
+  const lines = compiledFields.map((compiledField) =>
+    writeField(compiledField, `value[${JSON.stringify(compiledField.name)}]`),
+  );
   if (keepsUnknown) lines.push("for (const field of value[UNKNOWN] ?? []) w.writeRaw(field);");
   return `(w, value) => { const mark = w.beginLength(); ${lines.join("\n")} w.endLength(mark); }`;
 }
 
-function writeField({ field, codecName, valueName }: Place, value: string): string {
+function writeField({ field, codecName, valueName }: CompiledField, value: string): string {
   const { presence, codec, number } = field;
   if (codec === undefined) return "";
   const tag = `w.writeVarint(${number * 8 + codec.wireType});`;
@@ -122,10 +127,14 @@ function writeField({ field, codecName, valueName }: Place, value: string): stri
   return `const ${valueName} = ${value}; if (${valueName} !== undefined) { ${write(valueName)} }`;
 }
 
-function messageReader(places: readonly Place[], keepsUnknown: boolean): string {
-  const initials = places.map(({ valueName }) => `let ${valueName} = ${valueName}Initial();`);
-  const properties = places.map(({ name, valueName }) => `${JSON.stringify(name)}: ${valueName}`);
-  const required = places.filter(({ field }) => field.presence === "always" && field.codec);
+function messageReader(compiledFields: readonly CompiledField[], keepsUnknown: boolean): string {
+  const initials = compiledFields.map(
+    ({ valueName }) => `let ${valueName} = ${valueName}Initial();`,
+  );
+  const properties = compiledFields.map(
+    ({ name, valueName }) => `${JSON.stringify(name)}: ${valueName}`,
+  );
+  const required = compiledFields.filter(({ field }) => field.presence === "always" && field.codec);
   const isIncomplete = required.map(({ valueName }) => `${valueName} === undefined`).join(" || ");
   const keep = "(unknown ??= []).push(r.readSince(start).slice());";
   const value = `{ ${properties.join(", ")} }`;
@@ -137,7 +146,7 @@ function messageReader(places: readonly Place[], keepsUnknown: boolean): string 
       ${keepsUnknown ? "const start = r.position;" : ""}
       const tag = r.readVarint();
       switch (tag) {
-        ${places.map(readField).join("\n")}
+        ${compiledFields.map(readField).join("\n")}
         default: r.skip(tag); ${keepsUnknown ? keep : ""}
       }
     }
@@ -148,7 +157,7 @@ function messageReader(places: readonly Place[], keepsUnknown: boolean): string 
   }`;
 }
 
-function readField({ field, codecName, valueName }: Place): string {
+function readField({ field, codecName, valueName }: CompiledField): string {
   const { presence, codec, number } = field;
   if (codec === undefined) return "";
   const { primitive } = codec;

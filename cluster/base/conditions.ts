@@ -57,7 +57,7 @@ export interface Conditions<Code extends string = ClusterConditionCode> {
 }
 
 /** Discards all reports. For tools and tests. */
-export const UNHEARD_CONDITIONS: Conditions<string> = {
+export const NOOP_CONDITIONS: Conditions<string> = {
   report: () => {},
   clear: () => {},
   replace: () => {},

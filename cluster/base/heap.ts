@@ -1,5 +1,5 @@
 /** The index of an item that is not in any heap. */
-export const NO_PLACE = -1;
+export const NO_HEAP_INDEX = -1;
 
 /**
  * A binary heap. The first item is available in O(1); adding, moving and removing an item take
@@ -14,10 +14,10 @@ export abstract class Heap<T> {
   protected abstract isBefore(left: T, right: T): boolean;
 
   /**
-   * Called with an item's new index, or `NO_PLACE` when it is removed. Heaps that remove arbitrary
+   * Called with an item's new index, or `NO_HEAP_INDEX` when it is removed. Heaps that remove arbitrary
    * items override it.
    */
-  protected notePlace(_item: T, _place: number): void {}
+  protected onIndexChanged(_item: T, _index: number): void {}
 
   get size(): number {
     return this.#items.length;
@@ -39,22 +39,22 @@ export abstract class Heap<T> {
   }
 
   /** Restores the heap order after the sort key of the item at this index has changed. */
-  settle(place: number): void {
-    const item = this.#items[place] as T;
-    this.#sink(item, this.#rise(item, place));
+  settle(index: number): void {
+    const item = this.#items[index] as T;
+    this.#sink(item, this.#rise(item, index));
   }
 
-  removeAt(place: number): void {
-    const item = this.#items[place] as T;
+  removeAt(index: number): void {
+    const item = this.#items[index] as T;
     const last = this.#items.pop() as T;
-    this.notePlace(item, NO_PLACE);
-    if (place === this.#items.length) return;
-    this.#items[place] = last;
-    this.settle(place);
+    this.onIndexChanged(item, NO_HEAP_INDEX);
+    if (index === this.#items.length) return;
+    this.#items[index] = last;
+    this.settle(index);
   }
 
   clear(): void {
-    for (const item of this.#items) this.notePlace(item, NO_PLACE);
+    for (const item of this.#items) this.onIndexChanged(item, NO_HEAP_INDEX);
     this.#items.length = 0;
   }
 
@@ -91,7 +91,7 @@ export abstract class Heap<T> {
 
   #put(item: T, at: number): void {
     this.#items[at] = item;
-    this.notePlace(item, at);
+    this.onIndexChanged(item, at);
   }
 }
 
@@ -101,7 +101,7 @@ export abstract class Heap<T> {
  */
 export class IndexedHeap<T> extends Heap<T> {
   readonly #isBefore: (left: T, right: T) => boolean;
-  readonly #places = new Map<T, number>();
+  readonly #indexes = new Map<T, number>();
 
   constructor(isBefore: (left: T, right: T) => boolean) {
     super();
@@ -110,16 +110,16 @@ export class IndexedHeap<T> extends Heap<T> {
 
   /** Removes an item, if it is in the heap. */
   delete(item: T): void {
-    const place = this.#places.get(item);
-    if (place !== undefined) this.removeAt(place);
+    const index = this.#indexes.get(item);
+    if (index !== undefined) this.removeAt(index);
   }
 
   protected override isBefore(left: T, right: T): boolean {
     return this.#isBefore(left, right);
   }
 
-  protected override notePlace(item: T, place: number): void {
-    if (place === NO_PLACE) this.#places.delete(item);
-    else this.#places.set(item, place);
+  protected override onIndexChanged(item: T, index: number): void {
+    if (index === NO_HEAP_INDEX) this.#indexes.delete(item);
+    else this.#indexes.set(item, index);
   }
 }

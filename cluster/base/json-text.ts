@@ -69,7 +69,7 @@ export function parseLongNumbers(text: string): unknown {
  *   `a|b` for both members. If it is undefined, everything is parsed.
  * @throws SyntaxError
  */
-export function parseJsonAround(text: string, path: readonly string[] | undefined): unknown {
+export function parseJsonKeepingText(text: string, path: readonly string[] | undefined): unknown {
   return keepText(JSON.parse(text), text, path);
 }
 

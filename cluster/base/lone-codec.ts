@@ -10,7 +10,7 @@ import { type Codec, decode, encode } from "./wire-codec.ts";
 const LENGTH_BYTES_MAX = 10;
 
 /** Encodes a message without its length. */
-export function encodeLone<T>(codec: Codec<T>, value: T): Uint8Array {
+export function encodeUnprefixed<T>(codec: Codec<T>, value: T): Uint8Array {
   const encoded = encode(codec, value);
   const reader = new ByteReader(encoded);
   reader.readVarint();
@@ -18,7 +18,7 @@ export function encodeLone<T>(codec: Codec<T>, value: T): Uint8Array {
 }
 
 /** Decodes a message without its length. @throws WireFormatError */
-export function decodeLone<T>(codec: Codec<T>, source: Uint8Array): T {
+export function decodeUnprefixed<T>(codec: Codec<T>, source: Uint8Array): T {
   const writer = new ByteWriter(source.length + LENGTH_BYTES_MAX);
   writer.writeBytes(source);
   return decode(codec, writer.detach(0));

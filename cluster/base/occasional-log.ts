@@ -7,7 +7,7 @@ const QUIET_MS = 10_000;
 const KEYS_MAX = 256;
 
 /** A rate-limited logger for recurring events: it writes at most one line per key in `QUIET_MS`. */
-export class OccasionalLog {
+export class ThrottledLog {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #loggedAtMs = new Map<string, number>();

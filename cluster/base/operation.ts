@@ -17,7 +17,7 @@ export type OperationPort = "ingress" | "admin" | "node";
 export type Access = "read" | "read-payloads" | "change";
 
 /** The kind of resource that an operation reads or changes. */
-export type Subject =
+export type OperationSubject =
   /** New invocations. An operation that changes this subject calls handlers. */
   | "calls"
   /** Existing invocations, with their journals and results. */
@@ -55,7 +55,7 @@ export interface Operation {
   /** The name is unique on its port and never changes, since logs and rules may refer to it. */
   readonly name: string;
   readonly access: Access;
-  readonly subject: Subject;
+  readonly subject: OperationSubject;
   /** Describes the operation for people, in a sentence without a final period. */
   readonly text: string;
   /**
@@ -74,21 +74,21 @@ export interface Operation {
  * Whether an operation needs no authentication. Probes use such operations, and so do clients that
  * sign in or check the version.
  */
-export function isForAnyone({ access, subject }: Operation): boolean {
+export function isPublicOperation({ access, subject }: Operation): boolean {
   return access === "read" && subject === "server";
 }
 
 /** An operation without its port and name, as a row of a table that supplies both. */
-export type OperationFacts = Pick<Operation, "access" | "subject" | "text">;
+export type OperationSpec = Pick<Operation, "access" | "subject" | "text">;
 
-export function read(subject: Subject, text: string): OperationFacts {
+export function read(subject: OperationSubject, text: string): OperationSpec {
   return { access: "read", subject, text };
 }
 
-export function readPayloads(subject: Subject, text: string): OperationFacts {
+export function readPayloads(subject: OperationSubject, text: string): OperationSpec {
   return { access: "read-payloads", subject, text };
 }
 
-export function change(subject: Subject, text: string): OperationFacts {
+export function change(subject: OperationSubject, text: string): OperationSpec {
   return { access: "change", subject, text };
 }

@@ -4,13 +4,13 @@ const COPIES_MAX = 16;
 
 export const REPLICATION_FORMS = `a count from 1 to ${COPIES_MAX}, or {zone: Z, node: N}`;
 
-export interface Copies {
+export interface ReplicationCopies {
   readonly nodeCopies: number;
   readonly zoneCopies: number;
 }
 
 /** Reads `2`, `{node: 2}`, `{zone: 2, node: 3}` or `zone=2,node=3`; undefined for anything else. */
-export function readReplication(text: string): Copies | undefined {
+export function readReplication(text: string): ReplicationCopies | undefined {
   const copies = readCopies(text.trim());
   const zoneCopies = copies?.get("zone") ?? copies?.get("region") ?? 1;
   const nodeCopies = copies?.get("node") ?? zoneCopies;
@@ -19,7 +19,7 @@ export function readReplication(text: string): Copies | undefined {
 }
 
 /** Formats a replication setting in a form that `readReplication` accepts. */
-export function formatReplication({ nodeCopies, zoneCopies }: Copies): string {
+export function formatReplication({ nodeCopies, zoneCopies }: ReplicationCopies): string {
   return zoneCopies === 1 ? `{node: ${nodeCopies}}` : `{zone: ${zoneCopies}, node: ${nodeCopies}}`;
 }
 

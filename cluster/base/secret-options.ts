@@ -1,5 +1,5 @@
 /** Options of Kafka and of subscriptions, of which some are secrets. */
-import { HIDDEN, Secret } from "./secret.ts";
+import { SECRET_MASK, Secret } from "./secret.ts";
 
 type Options = Readonly<Record<string, string>>;
 
@@ -39,7 +39,7 @@ export function revealOptions(options: GuardedOptions): Options {
 }
 
 export function maskSecrets(options: GuardedOptions): Options {
-  return revealOptions(mapSecrets(options, () => HIDDEN));
+  return revealOptions(mapSecrets(options, () => SECRET_MASK));
 }
 
 /** Changes the secrets of guarded options, for the document that stores them. */

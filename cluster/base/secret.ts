@@ -1,7 +1,7 @@
 /** Keeps passwords, tokens and other secrets out of logs and other output. */
 
 /** The text that is printed in place of a secret. */
-export const HIDDEN = "***";
+export const SECRET_MASK = "***";
 
 /**
  * A text that prints as `***` in JSON, logs and errors. Only the code that uses it reveals it.
@@ -16,7 +16,7 @@ export class Secret {
    * @param text the secret, or a function that decrypts it when it is first needed
    * @param shown the text to print instead, for a text of which only parts are secret
    */
-  constructor(text: string | (() => string), shown = HIDDEN) {
+  constructor(text: string | (() => string), shown = SECRET_MASK) {
     this.#text = text;
     this.#shown = shown;
   }
@@ -56,5 +56,7 @@ export function revealedJson(value: unknown): string {
 
 /** Masks the parts of an address that may contain credentials: its user info and its query. */
 export function maskAddress(address: string): string {
-  return address.replace(/^([^/]*\/\/)[^/?#]*@/, `$1${HIDDEN}@`).replace(/\?.+/s, `?${HIDDEN}`);
+  return address
+    .replace(/^([^/]*\/\/)[^/?#]*@/, `$1${SECRET_MASK}@`)
+    .replace(/\?.+/s, `?${SECRET_MASK}`);
 }

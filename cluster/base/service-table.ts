@@ -1,10 +1,10 @@
-import { change, type Operation, type OperationFacts, read, readPayloads } from "./operation.ts";
+import { change, type Operation, type OperationSpec, read, readPayloads } from "./operation.ts";
 
 /**
  * The callers that a service accepts. Each level includes those before it: members of the cluster,
  * joining nodes, and tools (the `stet` commands and other programs that speak the protocol).
  */
-export type Callers = "members" | "joining" | "tools";
+export type AllowedCallers = "members" | "joining" | "tools";
 
 /** Services that a node may call before it belongs to a cluster. */
 const FOR_JOINING = {
@@ -146,9 +146,9 @@ export type ServiceName =
 export type ToolServiceName = keyof typeof FOR_TOOLS;
 
 /** A service of the node port: an operation that is restricted to certain callers. */
-export interface Service extends Operation {
+export interface NodeService extends Operation {
   readonly name: ServiceName;
-  readonly callers: Callers;
+  readonly callers: AllowedCallers;
 }
 
 /**
@@ -159,15 +159,15 @@ export interface Service extends Operation {
  * (`src/api/admin/routes/cluster.ts`). On the node port these services also work without a cluster,
  * and serve commands that are pointed at this port.
  */
-export const SERVICES: ReadonlyMap<string, Service> = new Map([
+export const SERVICES: ReadonlyMap<string, NodeService> = new Map([
   ...servicesFor("joining", FOR_JOINING),
   ...servicesFor("tools", FOR_TOOLS),
   ...servicesFor("members", FOR_MEMBERS),
 ]);
 
-function servicesFor(callers: Callers, rows: Partial<Record<ServiceName, OperationFacts>>) {
-  return (Object.entries(rows) as [ServiceName, OperationFacts][]).map(
-    ([name, row]): [string, Service] => [name, { port: "node", name, callers, ...row }],
+function servicesFor(callers: AllowedCallers, rows: Partial<Record<ServiceName, OperationSpec>>) {
+  return (Object.entries(rows) as [ServiceName, OperationSpec][]).map(
+    ([name, row]): [string, NodeService] => [name, { port: "node", name, callers, ...row }],
   );
 }
 
@@ -183,7 +183,7 @@ const stream = {
  * on it has its own service.
  */
 export const STREAMS: Readonly<
-  Record<"raft" | "snapshot", Operation & { readonly callers: Callers }>
+  Record<"raft" | "snapshot", Operation & { readonly callers: AllowedCallers }>
 > = {
   raft: { ...stream, name: "raft", text: "Exchange messages of replicas" },
   snapshot: { ...stream, name: "snapshot", text: "Send the image of a partition to a replica" },

@@ -122,7 +122,9 @@ export function message<T extends object>(fields: { [K in keyof T]-?: Field<T[K]
  * Declares a message whose unknown fields are preserved, even in a copy made by spreading. Use it
  * for data that nodes of different versions read, change and write back.
  */
-export function lasting<T extends object>(fields: { [K in keyof T]-?: Field<T[K]> }): Codec<T> {
+export function preservingMessage<T extends object>(
+  fields: { [K in keyof T]-?: Field<T[K]> },
+): Codec<T> {
   return compileMessage(fields as Readonly<Record<string, Field<unknown>>>, true);
 }
 
@@ -141,10 +143,10 @@ export function variant<T extends { readonly kind: string }>(
 }
 
 /**
- * Declares a case of a union whose unknown fields are preserved, for use inside a `lasting`
+ * Declares a case of a union whose unknown fields are preserved, for use inside a `preservingMessage`
  * message.
  */
-export function lastingVariant<T extends { readonly kind: string }>(
+export function preservingVariant<T extends { readonly kind: string }>(
   number: number,
   fields: { [K in Exclude<keyof T, "kind">]-?: Field<T[K]> },
 ): Variant<T> {

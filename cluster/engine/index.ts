@@ -12,7 +12,7 @@ export {
   type KeyValueReader,
   type KeyValueRow,
   type KeyValueSnapshot,
-  type OpenedReader,
+  type ReadOnlyStore,
   SCAN_LIMIT_MAX,
   type ScanOptions,
 } from "./key-value-engine.ts";

@@ -47,7 +47,7 @@ export interface KeyValueReader {
 /**
  * A read-only view of a store that another process writes, as of the time at which it was opened.
  */
-export interface OpenedReader extends KeyValueReader {
+export interface ReadOnlyStore extends KeyValueReader {
   close(): Promise<void>;
 }
 

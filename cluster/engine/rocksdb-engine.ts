@@ -8,7 +8,7 @@ import {
   type KeyValueReader,
   type KeyValueRow,
   type KeyValueSnapshot,
-  type OpenedReader,
+  type ReadOnlyStore,
   SCAN_LIMIT_MAX,
   type ScanOptions,
 } from "./key-value-engine.ts";
@@ -167,7 +167,7 @@ function loadRocksDb(): NativeClass {
  * reader sees everything written before, whether or not it has reached a table file. It keeps all
  * files open, so the owner may delete them.
  */
-export async function openRocksDbReader(directory: string): Promise<OpenedReader> {
+export async function openRocksDbReader(directory: string): Promise<ReadOnlyStore> {
   const session = new (loadRocksDb())(directory, { readOnly: true });
   await session.ready();
   return new RocksDbReader(session);
@@ -275,7 +275,7 @@ class SessionReader implements KeyValueReader {
   }
 }
 
-class RocksDbReader extends SessionReader implements OpenedReader {
+class RocksDbReader extends SessionReader implements ReadOnlyStore {
   close(): Promise<void> {
     return this.session.close();
   }

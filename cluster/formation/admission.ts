@@ -25,7 +25,7 @@ interface ForwardedRegistration extends NodeRegistration {
   readonly isForwarded?: boolean;
 }
 
-export interface AdmissionOptions {
+export interface NodeAdmissionOptions {
   readonly calls: NodeCalls & AddressCalls;
   readonly metadata: Metadata;
   readonly clusterFingerprint: bigint;
@@ -43,10 +43,10 @@ const REACH_TIMEOUT_MS = 500;
  * Admits nodes to the cluster. Any member accepts a registration and forwards it to the metadata
  * leader, which decides because it tracks which nodes are alive.
  */
-export class Admission {
-  readonly #options: AdmissionOptions;
+export class NodeAdmission {
+  readonly #options: NodeAdmissionOptions;
 
-  constructor(options: AdmissionOptions) {
+  constructor(options: NodeAdmissionOptions) {
     this.#options = options;
   }
 

@@ -1,5 +1,5 @@
 import { ClusterError } from "#base/cluster-error";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { KeyValueEngine } from "#engine";
 import type { NodeTransport } from "#transport";
@@ -14,17 +14,17 @@ import type { JoinReply } from "../membership/first-contact.ts";
 import {
   FounderChoice,
   type IntroductionReply,
-  type Provisioning,
+  type ProvisioningMode,
   readIntroduction,
 } from "../membership/founder-choice.ts";
-import { plainAddress } from "../membership/neighbour-watch.ts";
+import { normalizeAddress } from "../membership/neighbour-watch.ts";
 import type { ProvisionedSettings } from "../membership/nodes-document.ts";
 import type { NodeRegistration } from "../membership/register-node.ts";
 import { addressesBehind, isUnknownName } from "../membership/shared-name.ts";
 import type { ProvisionReply } from "../operators/replies.ts";
-import { SINGLE_COPY, weaknessOfReplication } from "../placement/replication.ts";
-import { assertWanted, discardSeed, type StagedSeed } from "./cluster-seed.ts";
-import type { ClusterSigns } from "./cluster-signs.ts";
+import { replicationWarning, SINGLE_COPY } from "../placement/replication.ts";
+import { discardSeed, type StagedSeed, throwIfStartAborted } from "./cluster-seed.ts";
+import type { ExistingClusterSigns } from "./cluster-signs.ts";
 
 /** Roles of a node that does everything. */
 const ALL_ROLES: readonly string[] = Object.freeze([
@@ -45,7 +45,7 @@ export interface ProvisionRequest {
 }
 
 /** The result of bootstrapping: the node's membership in the cluster that it joined or created. */
-export interface Bootstrapped {
+export interface BootstrapResult {
   readonly member: MemberIdentity;
   /** Nodes to connect to until the metadata documents have been replicated to this node. */
   readonly nodes: JoinReply["nodes"];
@@ -84,8 +84,8 @@ export function registrationOf(
 
 /** Returns the seed addresses other than this node's own. */
 export function otherSeeds({ seedAddresses, advertisedAddress }: ClusterOptions): string[] {
-  const own = advertisedAddress === undefined ? undefined : plainAddress(advertisedAddress);
-  const others = (seedAddresses ?? []).filter((address) => plainAddress(address) !== own);
+  const own = advertisedAddress === undefined ? undefined : normalizeAddress(advertisedAddress);
+  const others = (seedAddresses ?? []).filter((address) => normalizeAddress(address) !== own);
   return [...new Set(others)];
 }
 
@@ -110,10 +110,10 @@ export class Bootstrap {
    */
   #isRestoredElsewhere = false;
   readonly #choice: FounderChoice;
-  readonly #signs: ClusterSigns | undefined;
+  readonly #signs: ExistingClusterSigns | undefined;
   #search: ClusterSearch | undefined;
   #request: ProvisionRequest | undefined;
-  #result: Promise<Bootstrapped> | undefined;
+  #result: Promise<BootstrapResult> | undefined;
 
   constructor(
     options: ClusterOptions,
@@ -122,7 +122,7 @@ export class Bootstrap {
       readonly transport: NodeTransport;
       readonly engine: KeyValueEngine;
       readonly seed: Promise<StagedSeed | undefined>;
-      readonly signs: ClusterSigns;
+      readonly signs: ExistingClusterSigns;
     },
   ) {
     this.#options = options;
@@ -147,7 +147,7 @@ export class Bootstrap {
   }
 
   /** Resolves once the node belongs to a cluster, and its membership is durable. */
-  run(): Promise<Bootstrapped> {
+  run(): Promise<BootstrapResult> {
     this.#result ??= this.#run();
     return this.#result;
   }
@@ -185,7 +185,7 @@ export class Bootstrap {
     return this.#directory.identity.nodeId !== 0;
   }
 
-  get #provisioning(): Provisioning {
+  get #provisioning(): ProvisioningMode {
     const { autoProvision, seed } = this.#options;
     if (this.#request !== undefined) return "on-request";
     // This node must never create an empty cluster beside the restored one.
@@ -201,7 +201,7 @@ export class Bootstrap {
     return new ClusterError("ALREADY_PROVISIONED", text);
   }
 
-  async #run(): Promise<Bootstrapped> {
+  async #run(): Promise<BootstrapResult> {
     this.#seed = await this.#staging;
     this.#isRestoredElsewhere = this.#seed === undefined && this.#options.seed !== undefined;
     const seeds = otherSeeds(this.#options);
@@ -215,7 +215,7 @@ export class Bootstrap {
       this.#search = this.#createSearch(seeds);
       reply = await this.#search.run();
     }
-    assertWanted(this.#options);
+    throwIfStartAborted(this.#options);
     if (reply !== undefined && this.#seed !== undefined) await this.#giveUpSeed(reply, this.#seed);
     const result = reply === undefined ? this.#create() : this.#join(reply);
     const { member } = result;
@@ -249,7 +249,7 @@ export class Bootstrap {
   }
 
   #createSearch(seedAddresses: readonly string[]): ClusterSearch {
-    const { clock, scheduler, logger, timing, conditions = UNHEARD_CONDITIONS } = this.#options;
+    const { clock, scheduler, logger, timing, conditions = NOOP_CONDITIONS } = this.#options;
     return new ClusterSearch({
       calls: this.#transport,
       seedAddresses,
@@ -286,7 +286,7 @@ export class Bootstrap {
     return { ...settings, partitionCount };
   }
 
-  #create(): Bootstrapped {
+  #create(): BootstrapResult {
     const { random, logger, clusterName, forceNodeId } = this.#options;
     const settings = this.#settings(this.#request ?? {});
     // The first partition table waits for the expected nodes, so a node that is alone expects only
@@ -304,7 +304,7 @@ export class Bootstrap {
         "set node-name to that one to go on with it";
       logger.warn(text, { nodeNames: nodesBeside });
     }
-    const weakness = weaknessOfReplication(provisioned, provisioned.expectedNodes);
+    const weakness = replicationWarning(provisioned, provisioned.expectedNodes);
     if (weakness !== undefined) logger.warn(`The cluster has few nodes: ${weakness}`);
     const member = {
       clusterFingerprint: view.getBigUint64(0) | 1n,
@@ -315,7 +315,7 @@ export class Bootstrap {
     return { member, nodes: [], provisioned };
   }
 
-  #join({ nodeId, clusterFingerprint, isForcedIdBurnt, nodes }: JoinReply): Bootstrapped {
+  #join({ nodeId, clusterFingerprint, isForcedIdBurnt, nodes }: JoinReply): BootstrapResult {
     const { logger, clusterName, forceNodeId } = this.#options;
     this.#options.onPhase?.("joining");
     logger.info("Joining a cluster", { clusterName, nodeId });

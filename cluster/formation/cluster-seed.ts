@@ -40,7 +40,7 @@ const FINISHED = "finished\n";
 const REPLACEMENTS_MAX = 300;
 
 /** The data directory and engine in which a seed is staged. */
-export interface SeedPlace {
+export interface SeedStorage {
   readonly directory: DataDirectory;
   readonly engine: KeyValueEngine;
 }
@@ -54,18 +54,18 @@ export interface SeedPlace {
  */
 export async function stageSeed(
   options: ClusterOptions,
-  place: SeedPlace,
+  storage: SeedStorage,
   findOrigins: () => Promise<readonly string[]>,
 ): Promise<StagedSeed | undefined> {
-  const known = place.directory.readText(SEED_NAME) ?? FINISHED;
-  if (place.directory.identity.nodeId !== 0) {
+  const known = storage.directory.readText(SEED_NAME) ?? FINISHED;
+  if (storage.directory.identity.nodeId !== 0) {
     if (known !== FINISHED) return JSON.parse(known) as StagedSeed;
     if (options.seed !== undefined) {
       options.logger.info("Nothing is restored: this node belongs to a cluster already");
     }
     return undefined;
   }
-  if (hasAbandonedSeed(place.directory)) await discardSeed(place);
+  if (hasAbandonedSeed(storage.directory)) await discardSeed(storage);
   const source = options.seed;
   if (source === undefined) return undefined;
   const seed = await source.find().catch(async (error: unknown) => {
@@ -79,9 +79,9 @@ export async function stageSeed(
   const isSame = (origin: string) => origin === seed.origin || origin === seed.formerOrigin;
   if ((await findOrigins()).some(isSame)) return undefined;
   const { partitionCount } = seed;
-  return stageImages(seed, place.directory, (partition) => {
-    const chunks = () => whileWanted(partition.chunks(), options);
-    return source.write(place.engine, { ...partition, chunks }, partitionCount);
+  return stageImages(seed, storage.directory, (partition) => {
+    const chunks = () => untilAborted(partition.chunks(), options);
+    return source.write(storage.engine, { ...partition, chunks }, partitionCount);
   });
 }
 
@@ -93,14 +93,14 @@ export function hasAbandonedSeed(directory: DataDirectory): boolean {
 }
 
 /** @throws ClusterError `CLUSTER_CLOSED` if the start has been aborted */
-export function assertWanted({ signal }: Pick<ClusterOptions, "signal">): void {
+export function throwIfStartAborted({ signal }: Pick<ClusterOptions, "signal">): void {
   if (signal?.aborted !== true) return;
   throw new ClusterError("CLUSTER_CLOSED", "The node was stopped before it had a cluster");
 }
 
-async function* whileWanted(chunks: AsyncIterable<Uint8Array>, options: ClusterOptions) {
+async function* untilAborted(chunks: AsyncIterable<Uint8Array>, options: ClusterOptions) {
   for await (const chunk of chunks) {
-    assertWanted(options);
+    throwIfStartAborted(options);
     yield chunk;
   }
 }
@@ -109,7 +109,7 @@ async function* whileWanted(chunks: AsyncIterable<Uint8Array>, options: ClusterO
  * Removes a staged seed by deleting all of the product's keys. Only for a node that belongs to no
  * cluster yet.
  */
-export async function discardSeed({ directory, engine }: SeedPlace): Promise<void> {
+export async function discardSeed({ directory, engine }: SeedStorage): Promise<void> {
   const batch = new WriteBatch();
   batch.deleteRange(Uint8Array.of(0), Uint8Array.of(0xff));
   await engine.write(batch);
@@ -179,7 +179,7 @@ export function finishSeed(directory: DataDirectory): void {
  * Writes the product's documents, and a partition table that places everything on the founder,
  * since no other node has the images. Further replicas are added when nodes join.
  */
-export async function plantSeed(
+export async function writeSeedMetadata(
   seed: StagedSeed,
   metadata: Metadata,
   { founder, replication }: { readonly founder: NodeRecord; readonly replication: Replication },
@@ -195,8 +195,8 @@ export async function plantSeed(
     throw new ClusterError("INVALID_REQUEST", `Node ${nodeId} has not the roles for partitions`);
   }
   const { nodeId, location } = founder;
-  const place = { zone: location, machine: machineOf(founder) };
-  const node = { nodeId, ...place, isEligible: true, isAlive: true, isGone: false };
+  const failureDomain = { zone: location, machine: machineOf(founder) };
+  const node = { nodeId, ...failureDomain, isEligible: true, isAlive: true, isGone: false };
   const { partitionCount } = seed;
   const table = planInitialTable({ partitionCount, nodes: [node], replication });
   await metadata.put(PARTITION_TABLE_DOCUMENT, encodePartitionTable(table), 0);

@@ -12,9 +12,9 @@ import type { Metadata } from "../metadata/metadata.ts";
 import type { MetadataGroup } from "../metadata/metadata-group.ts";
 import type { ClusterDocuments } from "../placement/cluster-documents.ts";
 import { registrationOf, settingsOfEarlierVersion, settingsOfNewCluster } from "./bootstrap.ts";
-import { plantSeed, type StagedSeed } from "./cluster-seed.ts";
+import { type StagedSeed, writeSeedMetadata } from "./cluster-seed.ts";
 
-/** The dependencies of `foundMetadata` and `giveUpLostNodes`. */
+/** The dependencies of `writeInitialMetadata` and `giveUpLostNodes`. */
 export interface FounderOptions {
   readonly options: ClusterOptions;
   readonly directory: DataDirectory;
@@ -49,7 +49,7 @@ export async function giveUpLostNodes({ options, group, metadata }: FounderOptio
  * Writes the first nodes document, if this node created the cluster and the document does not exist
  * yet. The controller then derives the partition table from it.
  */
-export async function foundMetadata(founder: FounderOptions): Promise<void> {
+export async function writeInitialMetadata(founder: FounderOptions): Promise<void> {
   const { options, directory, group, metadata, documents, provisioned, seed } = founder;
   if (!directory.identity.isFounder || documents.nodes !== undefined) return;
   await group.whenLeader();
@@ -64,7 +64,7 @@ export async function foundMetadata(founder: FounderOptions): Promise<void> {
   if (seed !== undefined && placement === undefined) {
     const { nodeCopies, zoneCopies } = settings;
     const replication = { nodeCopies, zoneCopies };
-    await plantSeed(seed, metadata, { founder: record, replication });
+    await writeSeedMetadata(seed, metadata, { founder: record, replication });
   }
   const contents = encodeNodes({ nodes: [record], burntIds: [], settings, format: FORMAT_VERSION });
   await metadata.put(NODES_DOCUMENT, contents, 0);

@@ -1,6 +1,14 @@
 import { assert, assertPresent } from "#base/assert";
 import { ClusterError } from "#base/cluster-error";
-import type { ConfState, Entry, HardState, InitialState, LogGap, Snapshot, Storage } from "#raft";
+import type {
+  ConfState,
+  Entry,
+  HardState,
+  InitialState,
+  LogGap,
+  RaftStorage,
+  Snapshot,
+} from "#raft";
 import { EntryCache } from "./entry-cache.ts";
 import type { LogPosition } from "./log-batch.ts";
 import { RecordIndex, type RecordLocation } from "./record-index.ts";
@@ -15,7 +23,7 @@ export interface StoredConfiguration {
 export type EntriesReader = (location: RecordLocation) => readonly Entry[];
 
 /** A run of entries that has become durable, or was found on disk. */
-export interface PlacedEntries {
+export interface DurableEntries {
   readonly firstIndex: number;
   readonly lastIndex: number;
   readonly term: number;
@@ -31,7 +39,7 @@ interface Truncation {
   readonly index: number;
 }
 
-/** Describes a snapshot of the group's state that can be taken now; see `Storage.snapshot`. */
+/** Describes a snapshot of the group's state that can be taken now; see `RaftStorage.snapshot`. */
 export type SnapshotProvider = () => Snapshot | undefined;
 
 /** The most that an entry counts in the Raft core's byte budgets, in addition to its payload. */
@@ -45,14 +53,14 @@ const EMPTY_CONF_STATE: ConfState = {
 };
 
 /**
- * The in-memory view of one group's log, which is the Raft core's `Storage`. It holds the terms,
+ * The in-memory view of one group's log, which is the Raft core's `RaftStorage`. It holds the terms,
  * the disk locations of entries, and the newest entries themselves. Only the log store and recovery
  * modify it.
  *
  * Invariant L1: every index from `compacted.index + 1` to `lastIndex()` is in memory or at a known
  * location on disk, and entries that are not durable yet are in memory.
  */
-export class GroupLog implements Storage {
+export class GroupLog implements RaftStorage {
   readonly group: number;
   /**
    * The replica that owns this log. It is 0 if an earlier version wrote the log without recording
@@ -112,7 +120,7 @@ export class GroupLog implements Storage {
     return this.#cache.bytes;
   }
 
-  /** Number of truncations so far; see `place`. */
+  /** Number of truncations so far; see `recordLocation`. */
   get generation(): number {
     return this.#generation;
   }
@@ -260,10 +268,10 @@ export class GroupLog implements Storage {
    * @param generation this log's generation when they were appended; entries replaced since then
    *   are skipped
    */
-  place(placed: PlacedEntries, generation: number): void {
-    const last = Math.min(placed.lastIndex, this.#truncatedSince(generation) - 1);
-    if (last < placed.firstIndex || last <= this.#compacted.index) return;
-    this.#records.push(placed.location, placed.firstIndex);
+  recordLocation(durable: DurableEntries, generation: number): void {
+    const last = Math.min(durable.lastIndex, this.#truncatedSince(generation) - 1);
+    if (last < durable.firstIndex || last <= this.#compacted.index) return;
+    this.#records.push(durable.location, durable.firstIndex);
     this.#durableIndex = Math.max(this.#durableIndex, last);
   }
 
@@ -308,7 +316,7 @@ export class GroupLog implements Storage {
   }
 
   /** Adds entries that recovery found on disk. Call it in the order in which they were written. */
-  recover(found: PlacedEntries): void {
+  recover(found: DurableEntries): void {
     if (found.lastIndex <= this.#compacted.index) return;
     const firstIndex = Math.max(found.firstIndex, this.#compacted.index + 1);
     if (firstIndex <= this.#lastIndex) this.#truncateFrom(firstIndex);
@@ -321,7 +329,7 @@ export class GroupLog implements Storage {
     this.#addTerm({ index: firstIndex, term: found.term });
     this.#lastIndex = found.lastIndex;
     this.#appendedBytes += found.location.bytes;
-    this.place({ ...found, firstIndex }, this.#generation);
+    this.recordLocation({ ...found, firstIndex }, this.#generation);
   }
 
   /** Records that an entry which recovery found on disk changes the membership. */

@@ -13,7 +13,7 @@ import {
 } from "./record-format.ts";
 
 /** The location of an entries record within a batch. */
-export interface EntriesPlacement<Log extends BatchedLog> {
+export interface EntriesLocation<Log extends BatchedLog> {
   readonly log: Log;
   /** `log.generation` when the entries were added. */
   readonly generation: number;
@@ -91,7 +91,7 @@ interface Insertion {
  */
 export class LogBatch<Log extends BatchedLog> {
   /** The locations of this batch's entries records, in order. */
-  placements: EntriesPlacement<Log>[] = [];
+  placements: EntriesLocation<Log>[] = [];
   #bytes = new Uint8Array(INITIAL_BYTES);
   #view = viewOf(this.#bytes);
   /** Bytes in the buffer. */

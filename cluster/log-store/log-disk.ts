@@ -85,13 +85,13 @@ const FILE_MODE = 0o600;
  */
 const RESERVE_BYTES = 256 * 1024 * 1024;
 const RESERVE_PART = 1 / 8;
-const LOOK_INTERVAL_MS = 250;
+const SPACE_CHECK_INTERVAL_MS = 250;
 
 /** The real disk. Every callback runs in a later turn of the event loop. */
 export class DirectoryLogDisk implements LogDisk {
   spareBytes: number | undefined;
   readonly #directory: string;
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(directory: string) {
     this.#directory = directory;
@@ -99,7 +99,7 @@ export class DirectoryLogDisk implements LogDisk {
 
   checkSpace(callback: DiskCallback): void {
     const nowMs = performance.now();
-    if (nowMs - this.#lookedAtMs < LOOK_INTERVAL_MS) {
+    if (nowMs - this.#checkedAtMs < SPACE_CHECK_INTERVAL_MS) {
       callback();
       return;
     }
@@ -109,7 +109,7 @@ export class DirectoryLogDisk implements LogDisk {
       const isKnown = error === null && found.blocks > 0;
       this.spareBytes = isKnown ? found.bavail * found.bsize - reserveOf(found) : undefined;
       const isLow = (this.spareBytes ?? 0) < 0;
-      if (!isLow) this.#lookedAtMs = nowMs;
+      if (!isLow) this.#checkedAtMs = nowMs;
       callback(isLow ? Object.assign(new Error("Too little space"), { code: "ENOSPC" }) : null);
     });
   }

@@ -10,7 +10,7 @@ import { LogBatch, type LogPosition, type StoredReplica } from "./log-batch.ts";
 import { createLogDisk, type LogDisk } from "./log-disk.ts";
 import { batchSeed } from "./record-format.ts";
 import type { RecordLocation } from "./record-index.ts";
-import { type RecordPlace, type RecoveredLog, recoverLog } from "./recovery.ts";
+import { type RecordOrigin, type RecoveredLog, recoverLog } from "./recovery.ts";
 import { segmentName } from "./segment-name.ts";
 import { SegmentWriter } from "./segment-writer.ts";
 
@@ -105,7 +105,7 @@ export class LogStore {
     this.#options = options;
     this.#disk = disk;
     this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
-    const recovered = recoverLog(disk, (record, place) => this.#recover(record, place));
+    const recovered = recoverLog(disk, (record, origin) => this.#recover(record, origin));
     for (const log of this.#logs.values()) assertComplete(log, recovered);
     if (recovered.isCut) options.logger.info("Cut the unfinished end of the log");
     this.#salt = recovered.salt ?? randomSalt(options.random);
@@ -332,7 +332,7 @@ export class LogStore {
     for (const placement of placements) {
       const { log, firstIndex, lastIndex, term, bytes } = placement;
       const location = { segment, offset: offset + placement.offset, bytes, batch: sequence };
-      log.place({ firstIndex, lastIndex, term, location }, placement.generation);
+      log.recordLocation({ firstIndex, lastIndex, term, location }, placement.generation);
       // Keep the last entry cached: it is applied next, so a large entry would be read back
       // immediately.
       log.release(lastIndex - 1, CACHED_BYTES_MAX);
@@ -406,7 +406,7 @@ export class LogStore {
     this.#isDirtySegments = true;
   }
 
-  #recover(record: LogRecord, place: RecordPlace): void {
+  #recover(record: LogRecord, origin: RecordOrigin): void {
     if (record.kind === "replica") {
       this.#recoverReplica(record.group, record);
       return;
@@ -415,7 +415,7 @@ export class LogStore {
     switch (record.kind) {
       case "entries": {
         const { firstIndex, count, term, offset, bytes, changeIndex } = record;
-        const location = { segment: place.segment, offset, bytes, batch: place.batch };
+        const location = { segment: origin.segment, offset, bytes, batch: origin.batch };
         log.recover({ firstIndex, lastIndex: firstIndex + count - 1, term, location });
         if (changeIndex > 0) log.noteChange(changeIndex);
         log.setCommit(record.commit);

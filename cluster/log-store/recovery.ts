@@ -42,10 +42,10 @@ export interface RecoveredLog {
 }
 
 /** Receives each record, in the order in which the records were written. */
-export type RecordVisitor = (record: LogRecord, place: RecordPlace) => void;
+export type RecordVisitor = (record: LogRecord, origin: RecordOrigin) => void;
 
 /** The segment and batch that contain a visited record. */
-export interface RecordPlace {
+export interface RecordOrigin {
   readonly segment: number;
   readonly batch: number;
 }
@@ -183,8 +183,8 @@ function visitBatches(file: SegmentFile, scan: Scan, visit: RecordVisitor): numb
     if (batch === undefined) return offset;
     const { sequence } = batch.header;
     if (scan.nextBatchSequence !== undefined && sequence !== scan.nextBatchSequence) return offset;
-    const place = { segment: file.sequence, batch: sequence };
-    for (const record of batch.records) visit(record, place);
+    const origin = { segment: file.sequence, batch: sequence };
+    for (const record of batch.records) visit(record, origin);
     scan.nextBatchSequence = sequence + 1;
     scan.lastBatchOffset = offset;
     offset = alignUp(batch.end);

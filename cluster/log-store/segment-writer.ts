@@ -107,7 +107,7 @@ export class SegmentWriter {
 
   /** True when a batch of this size becomes the first one of a segment. */
   isFirstOfSegment(bytes: number): boolean {
-    return !this.#hasRoomFor(bytes) || this.#position === SEGMENT_HEADER_BYTES;
+    return !this.#hasSpaceFor(bytes) || this.#position === SEGMENT_HEADER_BYTES;
   }
 
   /** Rewrites the last batch that recovery found, to ensure that it is durable. */
@@ -123,7 +123,7 @@ export class SegmentWriter {
   write(parts: readonly Uint8Array[], callback: WrittenCallback): void {
     let bytes = 0;
     for (const part of parts) bytes += part.length;
-    if (!this.#hasRoomFor(bytes)) {
+    if (!this.#hasSpaceFor(bytes)) {
       this.#writeToNext({ parts, bytes }, callback);
       return;
     }
@@ -175,7 +175,7 @@ export class SegmentWriter {
     });
   }
 
-  #hasRoomFor(bytes: number): boolean {
+  #hasSpaceFor(bytes: number): boolean {
     return this.#file !== undefined && this.#position + bytes <= this.#currentBytes;
   }
 

@@ -4,12 +4,12 @@ import { ClusterError } from "#base/cluster-error";
 import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import {
-  type Contact,
+  type ContactResult,
   contactAll,
   type FirstContactOptions,
   type JoinReply,
 } from "./first-contact.ts";
-import type { FounderChoice, Provisioning } from "./founder-choice.ts";
+import type { FounderChoice, ProvisioningMode } from "./founder-choice.ts";
 
 export interface ClusterSearchOptions extends FirstContactOptions {
   readonly seedAddresses: readonly string[];
@@ -48,13 +48,13 @@ export interface ClusterSearchOptions extends FirstContactOptions {
 
 const BACKOFF = { firstMs: 100, maxMs: 500 };
 /** Interval at which the search logs what it is waiting for. */
-const TELL_MS = 5_000;
+const LOG_INTERVAL_MS = 5_000;
 /**
  * Time for which consent to create the cluster is valid. A node that was stalled for longer must
  * request it again.
  */
 const CONSENT_MS = 5_000;
-const ADVICE: Readonly<Record<Provisioning, string>> = {
+const ADVICE: Readonly<Record<ProvisioningMode, string>> = {
   never: "provision it, or correct the addresses",
   "when-chosen":
     "waiting for the nodes that are named here, which may have one; if they do not, start them, " +
@@ -96,13 +96,13 @@ export class ClusterSearch {
   /** Directory ids of the nodes that a seed address reached in the last round. */
   #reached: ReadonlySet<string> = new Set();
   #takenSinceMs: number | undefined;
-  #toldAtMs: number;
+  #loggedAtMs: number;
   #wake: () => void = () => undefined;
 
   constructor(options: ClusterSearchOptions) {
     this.#options = options;
     this.#startMs = options.clock.monotonicMs();
-    this.#toldAtMs = this.#startMs;
+    this.#loggedAtMs = this.#startMs;
   }
 
   /** Starts the next round immediately, because this node's provisioning mode has changed. */
@@ -142,12 +142,12 @@ export class ClusterSearch {
       if (contacts.some(isPreparing)) sinceMs = clock.monotonicMs();
       if (clock.monotonicMs() - sinceMs >= initializationMs) throw this.#timedOut(obstacles);
       conditions.report("START_WAITS", { detail: obstacles.join("; ") });
-      this.#tell(contacts, obstacles);
+      this.#logWaiting(contacts, obstacles);
       await this.#pause(backoffMs(BACKOFF, round));
     }
   }
 
-  async #contactAll(): Promise<readonly Contact[]> {
+  async #contactAll(): Promise<readonly ContactResult[]> {
     const { clock, choice, signs } = this.#options;
     this.#seeds = await this.#findSeeds();
     const heardOf = choice
@@ -187,7 +187,7 @@ export class ClusterSearch {
    * Throws once another node has held this node's name for `nameTakenMs`. The holder may just have
    * died, and its name becomes free once the cluster is sure of that.
    */
-  #checkName(contacts: readonly Contact[]): void {
+  #checkName(contacts: readonly ContactResult[]): void {
     const { clock, nameTakenMs } = this.#options;
     const holder = contacts.find((contact) => contact.kind === "busy" && contact.nameTaken);
     const nowMs = clock.monotonicMs();
@@ -197,7 +197,7 @@ export class ClusterSearch {
   }
 
   /** Returns the reasons why this node cannot create a cluster now, as messages for operators. */
-  #obstacles(contacts: readonly Contact[]): string[] {
+  #obstacles(contacts: readonly ContactResult[]): string[] {
     const { choice } = this.#options;
     const { provisioning } = choice.self;
     const obstacles = contacts.flatMap((contact) =>
@@ -220,7 +220,7 @@ export class ClusterSearch {
   }
 
   /** Describes the seeds that might still belong to a cluster. */
-  #missing(contacts: readonly Contact[], provisioning: Provisioning): string[] {
+  #missing(contacts: readonly ContactResult[], provisioning: ProvisioningMode): string[] {
     return contacts.flatMap((contact) => {
       if (!this.#seeds.includes(contact.address)) return [];
       if (contact.kind !== "silent" && contact.kind !== "stranger") return [];
@@ -235,7 +235,7 @@ export class ClusterSearch {
    * operator's request always suffices. `autoProvision` suffices only while the seed is down, not
    * merely unreachable.
    */
-  #isWithoutCluster({ address, kind }: Contact, provisioning: Provisioning): boolean {
+  #isWithoutCluster({ address, kind }: ContactResult, provisioning: ProvisioningMode): boolean {
     const { clock, choice, downMs, strangerMs } = this.#options;
     if (provisioning === "on-request") return true;
     const nowMs = clock.monotonicMs();
@@ -247,7 +247,7 @@ export class ClusterSearch {
     return provisioning === "at-once" && this.#down.has(address) && nowMs - heardAtMs >= downMs;
   }
 
-  async #findDown(seeds: readonly Contact[]): Promise<ReadonlySet<string>> {
+  async #findDown(seeds: readonly ContactResult[]): Promise<ReadonlySet<string>> {
     const { isUnknownName, choice } = this.#options;
     const down = new Set<string>();
     if (choice.self.provisioning !== "at-once") return down;
@@ -263,7 +263,7 @@ export class ClusterSearch {
    * Requests consent to create the cluster from every candidate that responded. Returns the
    * obstacle, or `undefined` if all consent.
    */
-  async #askForConsent(contacts: readonly Contact[]): Promise<string | undefined> {
+  async #askForConsent(contacts: readonly ContactResult[]): Promise<string | undefined> {
     const { clock, choice } = this.#options;
     const { directoryId } = choice.self;
     if (!choice.claim()) return `Node "${choice.founder?.nodeName}" is creating the cluster`;
@@ -280,14 +280,14 @@ export class ClusterSearch {
     return refusal === undefined ? "This node did not run" : `${refusal.address}: does not consent`;
   }
 
-  #tell(contacts: readonly Contact[], waitingFor: readonly string[]): void {
+  #logWaiting(contacts: readonly ContactResult[], waitingFor: readonly string[]): void {
     const { clock, logger } = this.#options;
-    if (clock.monotonicMs() - this.#toldAtMs < TELL_MS) return;
-    this.#toldAtMs = clock.monotonicMs();
+    if (clock.monotonicMs() - this.#loggedAtMs < LOG_INTERVAL_MS) return;
+    this.#loggedAtMs = clock.monotonicMs();
     logger.warn(`Still no cluster: ${this.#adviceFor(contacts)}`, { seeds: waitingFor });
   }
 
-  #adviceFor(contacts: readonly Contact[]): string {
+  #adviceFor(contacts: readonly ContactResult[]): string {
     const { choice, signs } = this.#options;
     const isNameTaken = contacts.some((contact) => contact.kind === "busy" && contact.nameTaken);
     if (isNameTaken) return "waiting for the other node to go";
@@ -318,7 +318,7 @@ export class ClusterSearch {
   }
 }
 
-function directoryOf(contact: Contact): string | undefined {
+function directoryOf(contact: ContactResult): string | undefined {
   return contact.kind === "candidate" ? contact.candidate.directoryId : undefined;
 }
 
@@ -326,12 +326,12 @@ function directoryOf(contact: Contact): string | undefined {
  * Whether the contacted node is still starting or restoring. It will admit this node afterwards,
  * however long that takes.
  */
-function isPreparing(contact: Contact): boolean {
+function isPreparing(contact: ContactResult): boolean {
   if (contact.kind === "candidate") return contact.reply.isPreparing === true;
   return contact.kind === "busy" && contact.isPreparing === true;
 }
 
-function reasonOf(contact: Contact): string {
+function reasonOf(contact: ContactResult): string {
   if (contact.kind === "candidate" && isPreparing(contact)) return "Restores the cluster";
   if (contact.kind === "candidate") return "Belongs to no cluster yet";
   return contact.kind === "joined" ? "Has taken this node in" : contact.reason;

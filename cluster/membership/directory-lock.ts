@@ -40,7 +40,7 @@ export function lockDirectory(directory: string): DirectoryLock {
   const own: Holder = { pid: process.pid, startedAt, boot: operatingSystem.bootId() };
   const text = JSON.stringify(own);
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-    if (placeLock(path, text)) return { release: () => releaseLock(path, text) };
+    if (tryCreateLock(path, text)) return { release: () => releaseLock(path, text) };
     const found = readText(path);
     if (found === undefined) continue;
     const holder = parseHolder(found);
@@ -53,7 +53,7 @@ export function lockDirectory(directory: string): DirectoryLock {
 /**
  * Atomically creates the lock file with its complete contents. Returns false if it already exists.
  */
-function placeLock(path: string, text: string): boolean {
+function tryCreateLock(path: string, text: string): boolean {
   const draft = `${path}.${process.pid}`;
   writeFileSync(draft, text, { mode: 0o600 });
   try {

@@ -1,7 +1,7 @@
 import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { AddressCalls } from "#transport";
-import type { Candidate, Introduction, IntroductionReply } from "./founder-choice.ts";
+import type { FounderCandidate, Introduction, IntroductionReply } from "./founder-choice.ts";
 import type { NodeRecord } from "./nodes-document.ts";
 import type { NodeRegistration } from "./register-node.ts";
 
@@ -24,7 +24,7 @@ export interface JoinReply {
 }
 
 /** The outcome of contacting an address, at which a node may or may not be running. */
-export type Contact = { readonly address: string } & (
+export type ContactResult = { readonly address: string } & (
   | {
       readonly kind: "silent";
       readonly reason: string;
@@ -34,7 +34,11 @@ export type Contact = { readonly address: string } & (
       readonly isMute: boolean;
     }
   /** The contacted node belongs to no cluster either. */
-  | { readonly kind: "candidate"; readonly candidate: Candidate; readonly reply: IntroductionReply }
+  | {
+      readonly kind: "candidate";
+      readonly candidate: FounderCandidate;
+      readonly reply: IntroductionReply;
+    }
   /**
    * The contacted node belongs to no cluster, and runs a version that does not introduce itself.
    */
@@ -77,11 +81,11 @@ export async function contactAll(
   options: FirstContactOptions,
   addresses: readonly string[],
   introduction: Introduction,
-): Promise<readonly Contact[]> {
+): Promise<readonly ContactResult[]> {
   const introduced = await Promise.all(
     addresses.map((address) => introduce(options, address, introduction)),
   );
-  const contacts: Contact[] = [];
+  const contacts: ContactResult[] = [];
   for (const [i, address] of addresses.entries()) {
     const answer = introduced[i] ?? "unknown";
     const contact = typeof answer === "object" ? answer : await askToJoin(options, address);
@@ -104,7 +108,7 @@ async function introduce(
   { calls }: FirstContactOptions,
   address: string,
   introduction: Introduction,
-): Promise<Contact | "member" | "starting" | "unknown"> {
+): Promise<ContactResult | "member" | "starting" | "unknown"> {
   try {
     const payload = encodeJson(introduction);
     const target = { address, service: INTRODUCE_SERVICE };
@@ -142,7 +146,7 @@ export async function findSeedOrigins(
 async function askToJoin(
   { calls, registration }: FirstContactOptions,
   address: string,
-): Promise<Contact> {
+): Promise<ContactResult> {
   try {
     const payload = encodeJson(registration);
     const target = { address, service: JOIN_SERVICE };
@@ -160,7 +164,7 @@ async function askToJoin(
   }
 }
 
-function silent(address: string, { message: reason, details }: ClusterError): Contact {
+function silent(address: string, { message: reason, details }: ClusterError): ContactResult {
   const isMute = details?.["isMute"] === true;
   return { address, kind: "silent", reason, isRefused: reason.includes("ECONNREFUSED"), isMute };
 }

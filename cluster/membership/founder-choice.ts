@@ -1,27 +1,27 @@
 import type { Clock } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
-import { plainAddress } from "./neighbour-watch.ts";
+import { normalizeAddress } from "./neighbour-watch.ts";
 
 /**
  * The modes in which a node without a cluster creates one, in order of precedence: on an operator's
  * request, immediately, when all nodes that it knows agree on it, and never.
  */
-const DETERMINATION = ["on-request", "at-once", "when-chosen", "never"] as const;
+const PROVISIONING_ORDER = ["on-request", "at-once", "when-chosen", "never"] as const;
 
-export type Provisioning = (typeof DETERMINATION)[number];
+export type ProvisioningMode = (typeof PROVISIONING_ORDER)[number];
 
 /** A node without a cluster, as it describes itself to other nodes. */
-export interface Candidate {
+export interface FounderCandidate {
   readonly nodeName: string;
   /** Random id of the node's data directory, which identifies the node regardless of its name. */
   readonly directoryId: string;
   readonly address: string;
-  readonly provisioning: Provisioning;
+  readonly provisioning: ProvisioningMode;
 }
 
 /** A candidate, and the time since a node last had word of it, directly or through other nodes. */
-export interface Sighting {
-  readonly candidate: Candidate;
+export interface CandidateSighting {
+  readonly candidate: FounderCandidate;
   readonly agoMs: number;
 }
 
@@ -31,7 +31,7 @@ export interface Sighting {
  */
 export interface Introduction {
   /** The sender. Members leave it out, since they only probe other nodes. */
-  readonly candidate?: Candidate;
+  readonly candidate?: FounderCandidate;
   /** True if the sender requests consent to create the cluster. */
   readonly isFounding: boolean;
 }
@@ -47,22 +47,22 @@ export interface IntroductionReply {
    * takes.
    */
   readonly isPreparing?: boolean;
-  readonly candidate?: Candidate;
+  readonly candidate?: FounderCandidate;
   /** Other candidates that the responder knows of. */
-  readonly others?: readonly Sighting[];
+  readonly others?: readonly CandidateSighting[];
   /** True once the responder has had contact with every seed that it is configured with. */
   readonly isComplete?: boolean;
   /**
    * The candidate that has the responder's consent. No other node gets that consent until it is
    * withdrawn.
    */
-  readonly founder?: Candidate;
+  readonly founder?: FounderCandidate;
 }
 
 export interface FounderChoiceOptions {
   readonly clock: Clock;
   /** Returns this node's description. Its provisioning mode may change. */
-  self(): Candidate;
+  self(): FounderCandidate;
   /**
    * Time after which a node stops waiting for a silent node that it knows only through other nodes.
    */
@@ -73,7 +73,7 @@ export interface FounderChoiceOptions {
  * Time that a node which was told to create a cluster waits for a silent node that holds the
  * consent.
  */
-const FOUNDER_PATIENCE_MS = 5_000;
+const FOUNDER_TIMEOUT_MS = 5_000;
 /**
  * The most candidates to remember. A cluster that starts with more nodes must be provisioned by an
  * operator.
@@ -92,8 +92,8 @@ const TEXT_LENGTH_MAX = 1_024;
  */
 export class FounderChoice {
   readonly #options: FounderChoiceOptions;
-  readonly #heard = new Map<string, { candidate: Candidate; atMs: number }>();
-  #founder: Candidate | undefined;
+  readonly #heard = new Map<string, { candidate: FounderCandidate; atMs: number }>();
+  #founder: FounderCandidate | undefined;
   /** True once this node has had contact with every seed that it is configured with. */
   isComplete = false;
 
@@ -101,12 +101,12 @@ export class FounderChoice {
     this.#options = options;
   }
 
-  get self(): Candidate {
+  get self(): FounderCandidate {
     return this.#options.self();
   }
 
   /** The candidate that has this node's consent. */
-  get founder(): Candidate | undefined {
+  get founder(): FounderCandidate | undefined {
     return this.#founder;
   }
 
@@ -132,7 +132,7 @@ export class FounderChoice {
   }
 
   /** Returns the recently seen candidates, excluding this node. */
-  candidates(): readonly Candidate[] {
+  candidates(): readonly FounderCandidate[] {
     return this.#sightings().map(({ candidate }) => candidate);
   }
 
@@ -143,13 +143,13 @@ export class FounderChoice {
   isHeardOf(address: string): boolean {
     return [...this.#heard.values()].some(
       ({ candidate }) =>
-        plainAddress(candidate.address) === plainAddress(address) &&
-        this.#silenceOf(candidate) < FOUNDER_PATIENCE_MS,
+        normalizeAddress(candidate.address) === normalizeAddress(address) &&
+        this.#silenceOf(candidate) < FOUNDER_TIMEOUT_MS,
     );
   }
 
   /** Returns the first candidate that takes precedence over this node, if any. */
-  rival(): Candidate | undefined {
+  rival(): FounderCandidate | undefined {
     const { self } = this;
     return this.candidates()
       .filter((other) => other.provisioning !== "never" && comesBefore(other, self))
@@ -173,7 +173,7 @@ export class FounderChoice {
     if (this.#founder?.directoryId === this.self.directoryId) this.#founder = undefined;
   }
 
-  #consent(candidate: Candidate): void {
+  #consent(candidate: FounderCandidate): void {
     const { self } = this;
     const isSelf = candidate.directoryId === self.directoryId;
     const isBehind = self.provisioning !== "never" && comesBefore(self, candidate);
@@ -187,19 +187,20 @@ export class FounderChoice {
    * Whether the consent may pass to `candidate`. A node that was told to create the cluster takes
    * over from a silent founder.
    */
-  #isOverruled(founder: Candidate, candidate: Candidate): boolean {
+  #isOverruled(founder: FounderCandidate, candidate: FounderCandidate): boolean {
     if (founder.directoryId === candidate.directoryId) return true;
     if (founder.directoryId === this.self.directoryId) return false;
-    const isTold = candidate.provisioning === "on-request" || candidate.provisioning === "at-once";
-    return isTold && this.#silenceOf(founder) >= FOUNDER_PATIENCE_MS;
+    const isInstructed =
+      candidate.provisioning === "on-request" || candidate.provisioning === "at-once";
+    return isInstructed && this.#silenceOf(founder) >= FOUNDER_TIMEOUT_MS;
   }
 
-  #silenceOf({ directoryId }: Candidate): number {
+  #silenceOf({ directoryId }: FounderCandidate): number {
     const atMs = this.#heard.get(directoryId)?.atMs ?? Number.NEGATIVE_INFINITY;
     return this.#options.clock.monotonicMs() - atMs;
   }
 
-  #note(candidate: Candidate, agoMs: number): void {
+  #note(candidate: FounderCandidate, agoMs: number): void {
     const { directoryId } = candidate;
     if (directoryId === this.self.directoryId) return;
     const atMs = this.#options.clock.monotonicMs() - agoMs;
@@ -210,7 +211,7 @@ export class FounderChoice {
     }
   }
 
-  #sightings(): Sighting[] {
+  #sightings(): CandidateSighting[] {
     const { silenceMs } = this.#options;
     return [...this.#heard.values()]
       .map(({ candidate }) => ({ candidate, agoMs: this.#silenceOf(candidate) }))
@@ -225,23 +226,24 @@ export class FounderChoice {
 export function readIntroduction(value: unknown): Introduction {
   const { candidate, isFounding } = (value ?? {}) as Partial<Introduction>;
   if (candidate === undefined) return { isFounding: false };
-  const { nodeName, directoryId, address, provisioning } = (candidate ?? {}) as Partial<Candidate>;
+  const { nodeName, directoryId, address, provisioning } = (candidate ??
+    {}) as Partial<FounderCandidate>;
   const texts = [nodeName, directoryId, address];
   const isReadable = texts.every(
     (text) => typeof text === "string" && text.length <= TEXT_LENGTH_MAX,
   );
-  if (!isReadable || !DETERMINATION.some((word) => word === provisioning)) {
+  if (!isReadable || !PROVISIONING_ORDER.some((word) => word === provisioning)) {
     throw new ClusterError("INVALID_REQUEST", "A node that introduces itself says who it is");
   }
-  return { candidate: candidate as Candidate, isFounding: isFounding === true };
+  return { candidate: candidate as FounderCandidate, isFounding: isFounding === true };
 }
 
 /**
  * Compares candidates in the order that all nodes agree on: provisioning mode, name, directory id.
  */
-function comesBefore(left: Candidate, right: Candidate): boolean {
+function comesBefore(left: FounderCandidate, right: FounderCandidate): boolean {
   const byProvisioning =
-    DETERMINATION.indexOf(left.provisioning) - DETERMINATION.indexOf(right.provisioning);
+    PROVISIONING_ORDER.indexOf(left.provisioning) - PROVISIONING_ORDER.indexOf(right.provisioning);
   if (byProvisioning !== 0) return byProvisioning < 0;
   if (left.nodeName !== right.nodeName) return left.nodeName < right.nodeName;
   return left.directoryId < right.directoryId;

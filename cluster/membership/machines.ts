@@ -17,12 +17,12 @@ export function onePerMachine<T extends MachineMember>(nodes: readonly T[]): rea
 }
 
 /** The word that messages use for the hosts of replicas. */
-export type Host = "nodes" | "machines";
+export type HostWord = "nodes" | "machines";
 
 /**
  * Returns the unit in which messages count replicas' hosts: machines if any machine has several
  * nodes, otherwise nodes.
  */
-export function hostWord(nodes: readonly MachineMember[]): Host {
+export function hostWord(nodes: readonly MachineMember[]): HostWord {
   return onePerMachine(nodes).length === nodes.length ? "nodes" : "machines";
 }

@@ -18,12 +18,12 @@ export interface NeighbourWatchOptions {
   readonly scheduler: Scheduler;
 }
 
-const LOOK_MS = 5_000;
+const PROBE_INTERVAL_MS = 5_000;
 /**
  * Unknown seeds are probed in each of the first this many rounds, and then once in this many
  * rounds.
  */
-const QUIET_LOOKS = 12;
+const QUIET_ROUNDS = 12;
 const CALL_TIMEOUT_MS = 1_500;
 
 /**
@@ -35,7 +35,7 @@ const CALL_TIMEOUT_MS = 1_500;
 export class NeighbourWatch {
   readonly #options: NeighbourWatchOptions;
   #next: ScheduledCall | undefined;
-  #looks = 0;
+  #rounds = 0;
   #isClosed = false;
 
   constructor(options: NeighbourWatchOptions) {
@@ -45,8 +45,8 @@ export class NeighbourWatch {
   start(): void {
     if (this.#isClosed) return;
     const { clock, scheduler } = this.#options;
-    this.#next = scheduler.after(msToNextSecond(clock.monotonicMs(), LOOK_MS), () => {
-      void this.#look().finally(() => this.start());
+    this.#next = scheduler.after(msToNextSecond(clock.monotonicMs(), PROBE_INTERVAL_MS), () => {
+      void this.#probe().finally(() => this.start());
     });
   }
 
@@ -55,14 +55,14 @@ export class NeighbourWatch {
     this.#next?.cancel();
   }
 
-  async #look(): Promise<void> {
+  async #probe(): Promise<void> {
     const { conditions, membership, seedAddresses } = this.#options;
     const others = membership.nodes().filter(({ nodeId }) => nodeId !== membership.self.nodeId);
-    const known = [membership.self, ...others].map(({ address }) => plainAddress(address));
-    const strangers = seedAddresses.filter((address) => !known.includes(plainAddress(address)));
+    const known = [membership.self, ...others].map(({ address }) => normalizeAddress(address));
+    const strangers = seedAddresses.filter((address) => !known.includes(normalizeAddress(address)));
     const silent = others.filter(({ isAlive, address }) => !isAlive && address !== "");
-    const isDue = this.#looks < QUIET_LOOKS || this.#looks % QUIET_LOOKS === 0;
-    this.#looks++;
+    const isDue = this.#rounds < QUIET_ROUNDS || this.#rounds % QUIET_ROUNDS === 0;
+    this.#rounds++;
     const isForeign = await Promise.all(
       isDue ? strangers.map((each) => this.#isForeign(each)) : [],
     );
@@ -111,7 +111,7 @@ export class NeighbourWatch {
 }
 
 /** Normalizes an address for comparison: lower case, without scheme and trailing slashes. */
-export function plainAddress(address: string): string {
+export function normalizeAddress(address: string): string {
   return address
     .replace(/^https?:\/\//, "")
     .replace(/\/+$/, "")

@@ -1,7 +1,7 @@
 import { assert } from "#base/assert";
 import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
-import { field, lasting, optional, repeated, string, uint, word } from "#base/wire-codec";
+import { field, optional, preservingMessage, repeated, string, uint, word } from "#base/wire-codec";
 
 /** Whether a node does work; set by operators. */
 export type WorkerState = "active" | "draining" | "disabled";
@@ -55,7 +55,7 @@ export const NODES_DOCUMENT = "nodes";
 
 const FORMAT_VERSION = 1;
 
-const record = lasting<NodeRecord>({
+const record = preservingMessage<NodeRecord>({
   nodeId: field(1, uint),
   nodeName: field(2, string),
   directoryId: field(3, string),
@@ -67,14 +67,14 @@ const record = lasting<NodeRecord>({
   machine: optional(9, string),
 });
 
-const settings = lasting<ProvisionedSettings>({
+const settings = preservingMessage<ProvisionedSettings>({
   partitionCount: field(1, uint),
   nodeCopies: field(2, uint),
   zoneCopies: field(3, uint),
   expectedNodes: field(4, uint),
 });
 
-const documentCodec = lasting<NodesDocument>({
+const documentCodec = preservingMessage<NodesDocument>({
   nodes: repeated(1, record),
   burntIds: repeated(2, uint),
   settings: field(3, settings),

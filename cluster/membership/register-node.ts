@@ -40,7 +40,7 @@ export type RegistrationResult =
   | { readonly kind: "refused"; readonly code: ClusterErrorCode; readonly reason: string };
 
 /** Liveness information about the node that currently holds a name. */
-export interface RegistrationFacts {
+export interface NameHolderStatus {
   /** Whether the node still holds its name. It does unless it has been seen dead for a while. */
   isTaken(nodeId: number): boolean;
 }
@@ -53,7 +53,7 @@ export interface RegistrationFacts {
 export function registerNode(
   document: NodesDocument,
   registration: NodeRegistration,
-  facts: RegistrationFacts,
+  holderStatus: NameHolderStatus,
 ): RegistrationResult {
   const { nodeName, directoryId, forceNodeId, format = FIRST_FORMAT } = registration;
   if (document.format !== undefined && document.format > format) {
@@ -70,7 +70,7 @@ export function registerNode(
     const next = withNode(document, refreshed(own, registration));
     return { kind: "registered", document: next, nodeId: own.nodeId, isForcedIdBurnt: false };
   }
-  const holder = namesakes.find((node) => facts.isTaken(node.nodeId));
+  const holder = namesakes.find((node) => holderStatus.isTaken(node.nodeId));
   if (holder !== undefined) {
     const reason =
       `The name "${nodeName}" belongs to node ${holder.nodeId} at ${holder.address || "?"}, ` +

@@ -1,10 +1,10 @@
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 
-import { plainAddress } from "./neighbour-watch.ts";
+import { normalizeAddress } from "./neighbour-watch.ts";
 
 /** Resolves a host name to all of its addresses. Rejects if the name does not resolve. */
-export type Resolve = (
+export type HostResolver = (
   host: string,
 ) => Promise<readonly { readonly address: string; readonly family: number }[]>;
 
@@ -15,9 +15,9 @@ export type Resolve = (
  */
 export async function addressesBehind(
   address: string,
-  resolve: Resolve = (host) => lookup(host, { all: true }),
+  resolve: HostResolver = (host) => lookup(host, { all: true }),
 ): Promise<readonly string[]> {
-  const [, host, port] = /^([^:[\]]+):(\d+)$/.exec(plainAddress(address)) ?? [];
+  const [, host, port] = /^([^:[\]]+):(\d+)$/.exec(normalizeAddress(address)) ?? [];
   if (host === undefined || isIP(host) !== 0) return [address];
   const all = await resolve(host).catch(() => []);
   // Use one address family only, since one machine may have an address of each.
@@ -31,9 +31,9 @@ export async function addressesBehind(
 /** Whether DNS responds that the host name does not exist. False if DNS does not respond. */
 export async function isUnknownName(
   address: string,
-  resolve: Resolve = (host) => lookup(host, { all: true }),
+  resolve: HostResolver = (host) => lookup(host, { all: true }),
 ): Promise<boolean> {
-  const { hostname } = new URL(`http://${plainAddress(address)}`);
+  const { hostname } = new URL(`http://${normalizeAddress(address)}`);
   return resolve(hostname).then(
     () => false,
     ({ code }: NodeJS.ErrnoException) => code === "ENOTFOUND",

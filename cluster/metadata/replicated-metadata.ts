@@ -38,7 +38,7 @@ const BYTES_PER_MS_MIN = 1_000;
 const BACKOFF = { firstMs: 50, maxMs: 1_000 };
 const NO_CONTENTS = new Uint8Array(0);
 /** Transient errors, which a retry may overcome. */
-const PASSING = new Set([
+const TRANSIENT_CODES = new Set([
   "NOT_LEADER",
   "OVERLOADED",
   "NODE_UNREACHABLE",
@@ -173,7 +173,7 @@ export class ReplicatedMetadata implements Metadata {
         const code = (error as { code?: string }).code ?? "";
         const pauseMs = backoffMs(BACKOFF, retries);
         const isLate = clock.monotonicMs() + pauseMs >= endMs;
-        if (!PASSING.has(code) || isLate || this.#isClosed) throw error;
+        if (!TRANSIENT_CODES.has(code) || isLate || this.#isClosed) throw error;
         onFailed?.(code);
         await sleep(scheduler, pauseMs);
       }

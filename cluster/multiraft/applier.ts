@@ -79,13 +79,13 @@ export class Applier {
   #hasChange = false;
   readonly #parts = new EntryParts();
   /** The last log index that was reported to the state machine. */
-  #toldIndex: number;
+  #reportedIndex: number;
 
   constructor(machine: StateMachine, host: ApplierHost) {
     this.#machine = machine;
     this.#host = host;
     this.appliedIndex = machine.appliedIndex;
-    this.#toldIndex = machine.appliedIndex;
+    this.#reportedIndex = machine.appliedIndex;
   }
 
   /**
@@ -155,7 +155,7 @@ export class Applier {
         const work = this.#restore;
         this.#wait(work.run(), () => {
           this.appliedIndex = work.index;
-          this.#toldIndex = work.index;
+          this.#reportedIndex = work.index;
           this.#parts.clear();
           this.#restore = undefined;
           work.finish();
@@ -250,10 +250,10 @@ export class Applier {
    */
   #hand(proposals: readonly Entry[], last: number): void | Promise<void> {
     const firstPart = this.#parts.firstIndex;
-    const told = firstPart === undefined ? last : firstPart - 1;
-    if (proposals.length === 0 && told <= this.#toldIndex) return undefined;
-    this.#toldIndex = told;
-    return this.#machine.applyBatch(proposals, told);
+    const reportedIndex = firstPart === undefined ? last : firstPart - 1;
+    if (proposals.length === 0 && reportedIndex <= this.#reportedIndex) return undefined;
+    this.#reportedIndex = reportedIndex;
+    return this.#machine.applyBatch(proposals, reportedIndex);
   }
 
   /** Pauses applying until `work` is done, then calls `finish` and continues. */

@@ -1,7 +1,7 @@
 import type { RawNode } from "#raft";
 import type { GroupLog } from "../log-store/group-log.ts";
 import type { GroupMembers } from "./group-members.ts";
-import type { CutReason } from "./partition-log.ts";
+import type { CompactionReason } from "./partition-log.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 /** The parts of a replica that log compaction needs. */
@@ -58,7 +58,7 @@ export class Compaction {
    * Records the index that the state machine holds durably, and compacts. Returns true if entries
    * were dropped.
    */
-  flushed(index: number, reason: CutReason): boolean {
+  flushed(index: number, reason: CompactionReason): boolean {
     if (reason === "request") this.#requestedIndex = Math.max(this.#requestedIndex, index);
     this.#flushedIndex = Math.max(this.#flushedIndex, index);
     return this.cut();

@@ -4,7 +4,7 @@ import { type Entry, isConfChange } from "#raft";
  * Returns the whole payload of a proposal, by the index of its last part, if this replica proposed
  * it.
  */
-export type FindWhole = (index: number) => Uint8Array | undefined;
+export type FindWholeProposal = (index: number) => Uint8Array | undefined;
 
 /**
  * Reassembles large proposals, which the log stores as several parts.
@@ -25,7 +25,7 @@ export class EntryParts {
    * Returns the complete proposals among the entries, without empty entries and membership changes.
    * @param findWhole returns this replica's own proposals, by the index of the last part
    */
-  take(entries: readonly Entry[], findWhole: FindWhole): readonly Entry[] {
+  take(entries: readonly Entry[], findWhole: FindWholeProposal): readonly Entry[] {
     const proposals: Entry[] = [];
     for (const entry of entries) {
       const { term, index, type, data } = entry;

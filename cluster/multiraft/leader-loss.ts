@@ -22,7 +22,7 @@ const LENIENT_PART = 4;
  * there is no leader. Replicas take turns, in an order that differs by group, so that the groups of
  * a lost node spread over the other nodes. After a few attempts, the election timeout takes over.
  */
-export class LeaderLoss {
+export class LeaderLossCampaigner {
   readonly #host: ReplicaHost;
   readonly #replica: Replica;
   readonly #members: GroupMembers;

@@ -7,7 +7,7 @@ const NO_LEADER: LeadershipChange = { isLeader: false, term: 0, leaderNode: unde
  * Notifies a state machine of leadership changes. It announces this replica as leader only once
  * every entry of earlier terms is applied.
  */
-export class Leadership {
+export class LeadershipAnnouncer {
   readonly #machine: StateMachine;
   #announced = NO_LEADER;
   #isLeader = false;
@@ -49,9 +49,9 @@ export class Leadership {
     const known = this.#announced;
     const isSameLeadership = known.isLeader === isLeader && (!isLeader || known.term === term);
     if (isSameLeadership && known.leaderNode === leaderNode) return;
-    if (known.isLeader && isLeader) this.#tell({ isLeader: false, term, leaderNode: undefined });
+    if (known.isLeader && isLeader) this.#notify({ isLeader: false, term, leaderNode: undefined });
     this.#isLeader = isLeader;
-    this.#tell({ isLeader, term, leaderNode });
+    this.#notify({ isLeader, term, leaderNode });
   }
 
   /** Refuses proposals from now on, without notifying the state machine. */
@@ -65,10 +65,10 @@ export class Leadership {
    */
   end(term: number): void {
     this.#isLeader = false;
-    if (this.#announced.isLeader) this.#tell({ ...NO_LEADER, term });
+    if (this.#announced.isLeader) this.#notify({ ...NO_LEADER, term });
   }
 
-  #tell(change: LeadershipChange): void {
+  #notify(change: LeadershipChange): void {
     this.#announced = change;
     this.#machine.onLeadership(change);
   }

@@ -20,7 +20,7 @@ import { makeLoneMember } from "./lone-member.ts";
 import type { RaftMetrics } from "./raft-metrics.ts";
 import { Replica } from "./replica.ts";
 import type { ReplicaHost, ReplicaLimits } from "./replica-host.ts";
-import { RoomWaiters } from "./room-waiters.ts";
+import { CapacityWaiters } from "./room-waiters.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import { SnapshotStaging } from "./snapshot-staging.ts";
 
@@ -111,7 +111,7 @@ export class MultiRaft implements ReplicaHost {
   readonly logger: Logger;
   readonly limits: ReplicaLimits;
   readonly metrics: RaftMetrics;
-  readonly roomWaiters: RoomWaiters;
+  readonly capacityWaiters: CapacityWaiters;
   pendingBytes = 0;
   pendingLargeBytes = 0;
   proposedRecords = 0;
@@ -145,7 +145,7 @@ export class MultiRaft implements ReplicaHost {
     this.random = options.random;
     this.logger = options.logger;
     this.metrics = options.metrics;
-    this.roomWaiters = new RoomWaiters(options.defer);
+    this.capacityWaiters = new CapacityWaiters(options.defer);
     const canRest = options.peers === undefined ? { quietTicks: 0 } : {};
     this.limits = { ...DEFAULT_LIMITS, ...options.limits, ...canRest };
     const { snapshotDirectory, logDirectory, snapshotTransport, peers, logger } = options;
@@ -179,7 +179,7 @@ export class MultiRaft implements ReplicaHost {
       onDurable: (sequence) => multiRaft.#finishAppends(sequence),
       onDiskFull: (isFull) => {
         multiRaft.#isDiskFull = isFull;
-        multiRaft.roomWaiters.offer();
+        multiRaft.capacityWaiters.offer();
         options.onDiskFull?.(isFull);
       },
       onFatal: (error) => multiRaft.#fail(error),

@@ -37,7 +37,7 @@ export interface PartitionLog {
    * Returns false if a proposal of this size would be refused now, which saves encoding it. That
    * counts as a refusal. Small proposals have a separate limit, which large ones do not affect.
    */
-  hasRoom(bytes: number): boolean;
+  hasCapacity(bytes: number): boolean;
   /**
    * Resolves with a linearizable read point once this replica has applied up to it.
    *
@@ -58,7 +58,7 @@ export interface PartitionLog {
    * Reports that the store has durably flushed everything up to `index`, so the log may be
    * compacted up to there.
    */
-  compact(index: number, reason?: CutReason): void;
+  compact(index: number, reason?: CompactionReason): void;
   /** Payload bytes appended above the last `compact` index. */
   appendedBytesSinceCompaction(): number;
 }
@@ -67,4 +67,4 @@ export interface PartitionLog {
  * The reason for a compaction; default `request`. Compaction for `size` keeps the entries that a
  * recently failed node still needs.
  */
-export type CutReason = "request" | "size";
+export type CompactionReason = "request" | "size";

@@ -1,7 +1,7 @@
 import type { Entry, RawNode } from "#raft";
 import type { ProposeResult } from "./partition-log.ts";
 import type { ReplicaHost } from "./replica-host.ts";
-import type { RoomWaiter } from "./room-waiters.ts";
+import type { CapacityWaiter } from "./room-waiters.ts";
 
 /**
  * The most payload bytes that one group adds to a batch at a time, so that other groups are not
@@ -38,13 +38,13 @@ interface ProposedBatch {
  * values are in flight. A large proposal is accepted whenever the pending bytes are below the
  * limit, so that a value above the limit can pass on its own.
  */
-export class ProposalQueue implements RoomWaiter {
+export class ProposalQueue implements CapacityWaiter {
   readonly #host: ReplicaHost;
-  readonly #onRoom: () => void;
+  readonly #onCapacity: () => void;
   #proposals: Uint8Array[] = [];
   #smallBytes = 0;
   #largeBytes = 0;
-  /** Size of the smallest proposal that was refused since `onRoom` was called. */
+  /** Size of the smallest proposal that was refused since `onCapacity` was called. */
   #refusedBytes: number | undefined;
   /** Bytes of the first queued proposal that are already in the log, as parts. */
   #writtenBytes = 0;
@@ -55,10 +55,10 @@ export class ProposalQueue implements RoomWaiter {
   /** Batches that are not committed yet, oldest first; bounded by the pending bytes. */
   #batches: ProposedBatch[] = [];
 
-  /** @param onRoom called when a refused proposal is worth retrying */
-  constructor(host: ReplicaHost, onRoom: () => void) {
+  /** @param onCapacity called when a refused proposal is worth retrying */
+  constructor(host: ReplicaHost, onCapacity: () => void) {
     this.#host = host;
-    this.#onRoom = onRoom;
+    this.#onCapacity = onCapacity;
   }
 
   get isEmpty(): boolean {
@@ -71,29 +71,29 @@ export class ProposalQueue implements RoomWaiter {
     return next !== undefined && next.length > this.#host.limits.messageBytesMax;
   }
 
-  /** Whether a proposal of this size would be accepted now. If not, `onRoom` is called later. */
-  hasRoom(bytes: number): boolean {
+  /** Whether a proposal of this size would be accepted now. If not, `onCapacity` is called later. */
+  hasCapacity(bytes: number): boolean {
     if (this.#host.isAccepting && this.#fits(bytes)) return true;
-    this.#host.roomWaiters.add(this);
+    this.#host.capacityWaiters.add(this);
     this.#refusedBytes = Math.min(bytes, this.#refusedBytes ?? bytes);
     return false;
   }
 
   /** True if the refused proposal would be accepted now, or refused for another reason. */
-  get isRoomFree(): boolean {
+  get isCapacityFree(): boolean {
     const bytes = this.#refusedBytes;
     return bytes === undefined || !this.#host.isAccepting || this.#fits(bytes);
   }
 
-  useRoom(): void {
+  useCapacity(): void {
     this.#refusedBytes = undefined;
-    this.#onRoom();
+    this.#onCapacity();
   }
 
   /** Queues a proposal, or refuses it if too many bytes are pending or the node accepts none. */
   push(data: Uint8Array): Exclude<ProposeResult, "not-leader"> {
     const host = this.#host;
-    if (!this.hasRoom(data.length)) return this.#refuse();
+    if (!this.hasCapacity(data.length)) return this.#refuse();
     host.metrics.recordBytes.observe(data.length);
     if (this.#proposals.length === 0) this.#startMs = host.nowMs();
     this.#hold(data.length);
@@ -242,7 +242,7 @@ export class ProposalQueue implements RoomWaiter {
     this.#largeBytes -= large;
     host.pendingBytes -= small + large;
     host.pendingLargeBytes -= large;
-    host.roomWaiters.offer();
+    host.capacityWaiters.offer();
   }
 
   /** Drops all proposals, because leadership is lost. */

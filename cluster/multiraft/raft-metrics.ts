@@ -1,5 +1,5 @@
 import type { Counter, Summary } from "#base/metric";
-import type { Role } from "#raft";
+import type { RaftRole } from "#raft";
 
 /** The metrics that a node's Raft groups record. Durations are in seconds. */
 export interface RaftMetrics {
@@ -44,7 +44,7 @@ export interface RaftMetrics {
 }
 
 /** A batch of entries that has just been applied synchronously. Times are in milliseconds. */
-export interface AppliedPortion {
+export interface AppliedBatchTiming {
   readonly isLeader: boolean;
   readonly count: number;
   readonly committedMs: number;
@@ -54,7 +54,7 @@ export interface AppliedPortion {
 /** Records how long a batch waited after its commit, its size, and how long applying took. */
 export function observeApply(
   host: { readonly metrics: RaftMetrics; nowMs(): number },
-  { isLeader, count, committedMs, startMs }: AppliedPortion,
+  { isLeader, count, committedMs, startMs }: AppliedBatchTiming,
 ): void {
   const { commitToApply, applyBatchEntries, applyDuration } = host.metrics;
   const waited = isLeader ? commitToApply.leader : commitToApply.follower;
@@ -67,7 +67,7 @@ export function observeApply(
 export class ElectionWatch {
   readonly #metrics: RaftMetrics;
   readonly #group: number;
-  #role: Role = "follower";
+  #role: RaftRole = "follower";
   #leaderId = 0;
 
   constructor(metrics: RaftMetrics, group: number) {
@@ -76,7 +76,7 @@ export class ElectionWatch {
   }
 
   /** Call this whenever role, term or leader may have changed. */
-  note({ role, leaderId }: { readonly role: Role; readonly leaderId: number }): void {
+  note({ role, leaderId }: { readonly role: RaftRole; readonly leaderId: number }): void {
     if (role !== this.#role) {
       const wasCandidate = this.#role === "candidate" || this.#role === "pre-candidate";
       if (role === "leader") this.#metrics.electionsWon.add();

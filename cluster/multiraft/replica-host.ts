@@ -5,7 +5,7 @@ import type { Message } from "#raft";
 import type { LogStore } from "../log-store/log-store.ts";
 import type { RaftMetrics } from "./raft-metrics.ts";
 import type { Replica } from "./replica.ts";
-import type { RoomWaiters } from "./room-waiters.ts";
+import type { CapacityWaiters } from "./room-waiters.ts";
 import type { SnapshotStaging } from "./snapshot-staging.ts";
 
 /** The services that a replica needs from its node. */
@@ -40,7 +40,7 @@ export interface ReplicaHost {
    */
   scheduleBatched(replica: Replica): void;
   /** Groups that wait for capacity for their proposals. */
-  readonly roomWaiters: RoomWaiters;
+  readonly capacityWaiters: CapacityWaiters;
   /** Ensures that the replica's `finishAppends` is called when batch `sequence` is durable. */
   awaitDurable(replica: Replica, sequence: number): void;
   send(nodeId: number, group: number, message: Message): void;

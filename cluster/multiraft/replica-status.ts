@@ -1,4 +1,4 @@
-import type { ConfState, ProgressStatus, RawNode, Role } from "#raft";
+import type { ConfState, ProgressStatus, RaftRole, RawNode } from "#raft";
 import type { GroupLog } from "../log-store/group-log.ts";
 
 /**
@@ -7,7 +7,7 @@ import type { GroupLog } from "../log-store/group-log.ts";
 export interface ReplicaStatus {
   readonly group: number;
   readonly replicaId: number;
-  readonly role: Role;
+  readonly role: RaftRole;
   readonly term: number;
   /** 0 if no leader is known. */
   readonly leaderId: number;

@@ -17,9 +17,14 @@ import { Applier } from "./applier.ts";
 import { Compaction } from "./compaction.ts";
 import { createCore } from "./core.ts";
 import { GroupMembers } from "./group-members.ts";
-import { LeaderLoss } from "./leader-loss.ts";
-import { Leadership } from "./leadership.ts";
-import type { CommittedPage, CutReason, PartitionLog, ProposeResult } from "./partition-log.ts";
+import { LeaderLossCampaigner } from "./leader-loss.ts";
+import { LeadershipAnnouncer } from "./leadership.ts";
+import type {
+  CommittedPage,
+  CompactionReason,
+  PartitionLog,
+  ProposeResult,
+} from "./partition-log.ts";
 import { ProposalQueue } from "./proposal-queue.ts";
 import { Quiescence } from "./quiescence.ts";
 import { ElectionWatch, observeApply } from "./raft-metrics.ts";
@@ -28,9 +33,9 @@ import { notLeader, ReadWaiters } from "./read-waiters.ts";
 import { releaseEntries } from "./release-entries.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import { coreStatusOf, type ReplicaStatus } from "./replica-status.ts";
-import type { RunningParts } from "./running-parts.ts";
-import { refused, SnapshotExchange } from "./snapshot-exchange.ts";
-import { splitResponses, takeOver } from "./snapshot-takeover.ts";
+import type { RunningReplicaParts } from "./running-parts.ts";
+import { SnapshotExchange, snapshotRefused } from "./snapshot-exchange.ts";
+import { restoreStagedSnapshot, splitResponses } from "./snapshot-takeover.ts";
 import type { StateMachine } from "./state-machine.ts";
 
 /**
@@ -54,10 +59,10 @@ export class Replica implements PartitionLog {
   readonly #appends: AppendTracker;
   readonly #quiescence: Quiescence;
   readonly #compaction: Compaction;
-  readonly #leaderLoss: LeaderLoss;
+  readonly #leaderLoss: LeaderLossCampaigner;
   readonly #elections: ElectionWatch;
   #machine: StateMachine | undefined;
-  #parts: RunningParts | undefined;
+  #parts: RunningReplicaParts | undefined;
   /** The core of `#parts`, for the hot path. */
   #node: RawNode | undefined;
   /** The restore of a staged snapshot that is running before the core starts, if any. */
@@ -75,8 +80,10 @@ export class Replica implements PartitionLog {
     this.#reads = new ReadWaiters(host.random.nextBytes(8));
     this.#appends = new AppendTracker(host, this);
     this.#members = new GroupMembers(host, log.group, replicaId);
-    this.#proposals = new ProposalQueue(host, () => this.#guard(() => this.#machine?.onRoom?.()));
-    this.#leaderLoss = new LeaderLoss(host, this, this.#members);
+    this.#proposals = new ProposalQueue(host, () =>
+      this.#guard(() => this.#machine?.onCapacity?.()),
+    );
+    this.#leaderLoss = new LeaderLossCampaigner(host, this, this.#members);
     this.#elections = new ElectionWatch(host.metrics, log.group);
     this.#quiescence = new Quiescence({
       quietTicks: host.limits.quietTicks,
@@ -185,8 +192,8 @@ export class Replica implements PartitionLog {
     return result;
   }
 
-  hasRoom(bytes: number): boolean {
-    return !this.isLeader || this.#proposals.hasRoom(bytes);
+  hasCapacity(bytes: number): boolean {
+    return !this.isLeader || this.#proposals.hasCapacity(bytes);
   }
 
   /**
@@ -226,7 +233,7 @@ export class Replica implements PartitionLog {
     this.#host.schedule(this);
   }
 
-  compact(index: number, reason: CutReason = "request"): void {
+  compact(index: number, reason: CompactionReason = "request"): void {
     if (!this.#compaction.flushed(Math.min(index, this.appliedIndex), reason)) return;
     this.#host.metrics.logTruncations.add();
     this.#host.schedule(this);
@@ -309,14 +316,14 @@ export class Replica implements PartitionLog {
   }
 
   /** Carries out the Raft core's output. If the log batch is full, it only sends messages. */
-  collect(hasRoom: boolean, takesHuge = false): void {
+  collect(hasLogCapacity: boolean, takesHuge = false): void {
     this.#guard(() => {
       const parts = this.#parts;
       if (parts === undefined) return;
       const { node } = parts;
-      const urgent = hasRoom ? [] : node.takeMessages();
+      const urgent = hasLogCapacity ? [] : node.takeMessages();
       for (const message of urgent) this.#sendOut(node, message);
-      if (!hasRoom) return;
+      if (!hasLogCapacity) return;
       this.#startReads(node);
       if (takesHuge || !this.holdsHuge) this.#proposeCollected(node);
       while (!this.#isStopped && node.hasReady()) this.#carryOut(parts, node.ready());
@@ -349,7 +356,7 @@ export class Replica implements PartitionLog {
    * @throws ClusterError `SNAPSHOT_REFUSED`, or the error of `chunks` or of the disk
    */
   async receiveSnapshot(message: Message, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    if (this.snapshots === undefined) throw refused(this.group, "the replica does not run");
+    if (this.snapshots === undefined) throw snapshotRefused(this.group, "the replica does not run");
     await this.snapshots.receive(message, chunks);
   }
 
@@ -387,7 +394,7 @@ export class Replica implements PartitionLog {
     this.#parts = {
       node,
       applier: this.#createApplier(machine),
-      leadership: new Leadership(machine),
+      leadership: new LeadershipAnnouncer(machine),
       snapshots,
     };
     this.log.snapshotProvider = () => snapshots.offer();
@@ -437,7 +444,7 @@ export class Replica implements PartitionLog {
     if (node.role !== "leader") this.#proposals.drop();
   }
 
-  #carryOut({ node, applier, leadership }: RunningParts, ready: Ready): void {
+  #carryOut({ node, applier, leadership }: RunningReplicaParts, ready: Ready): void {
     for (const message of ready.messages) {
       if (message.to === APPEND_THREAD) this.#append(message);
       else if (message.to === APPLY_THREAD) {
@@ -501,7 +508,7 @@ export class Replica implements PartitionLog {
   }
 
   async #takeOver(machine: StateMachine, index: number): Promise<void> {
-    await takeOver(this.#host.staging, machine, { group: this.group, index });
+    await restoreStagedSnapshot(this.#host.staging, machine, { group: this.group, index });
     this.#logger.info("Took over a snapshot", { index });
   }
 

@@ -1,18 +1,18 @@
 /** A group whose proposal was refused for lack of capacity. */
-export interface RoomWaiter {
+export interface CapacityWaiter {
   /** True if the refused proposal would be accepted now. */
-  readonly isRoomFree: boolean;
+  readonly isCapacityFree: boolean;
   /** Called when capacity is available. The group then proposes as much as is accepted. */
-  useRoom(): void;
+  useCapacity(): void;
 }
 
 /**
  * The groups that wait for capacity in a node's log, in the order in which they were refused. A
  * group that was served and is refused again goes to the back.
  */
-export class RoomWaiters {
+export class CapacityWaiters {
   readonly #defer: (run: () => void) => void;
-  readonly #waiting = new Set<RoomWaiter>();
+  readonly #waiting = new Set<CapacityWaiter>();
   #isOffering = false;
 
   /** @param defer runs a function in the next turn of the event loop */
@@ -20,7 +20,7 @@ export class RoomWaiters {
     this.#defer = defer;
   }
 
-  add(waiter: RoomWaiter): void {
+  add(waiter: CapacityWaiter): void {
     this.#waiting.add(waiter);
   }
 
@@ -34,10 +34,10 @@ export class RoomWaiters {
     this.#defer(() => {
       this.#isOffering = false;
       for (const waiter of [...this.#waiting]) {
-        if (!waiter.isRoomFree) continue;
+        if (!waiter.isCapacityFree) continue;
         // Remove the waiter before it proposes, so that it goes to the back if it is refused again.
         this.#waiting.delete(waiter);
-        waiter.useRoom();
+        waiter.useCapacity();
       }
     });
   }

@@ -1,12 +1,12 @@
 import type { RawNode } from "#raft";
 import type { Applier } from "./applier.ts";
-import type { Leadership } from "./leadership.ts";
+import type { LeadershipAnnouncer } from "./leadership.ts";
 import type { SnapshotExchange } from "./snapshot-exchange.ts";
 
 /** The components of a replica that exist once it has started. */
-export interface RunningParts {
+export interface RunningReplicaParts {
   readonly node: RawNode;
   readonly applier: Applier;
-  readonly leadership: Leadership;
+  readonly leadership: LeadershipAnnouncer;
   readonly snapshots: SnapshotExchange;
 }

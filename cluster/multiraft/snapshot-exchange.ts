@@ -101,14 +101,15 @@ export class SnapshotExchange {
     const { replica, node, staging } = this.#parts;
     const { group, replicaId } = replica;
     const { snapshot } = message;
-    if (message.to !== replicaId || snapshot === undefined) throw refused(group, "no such replica");
+    if (message.to !== replicaId || snapshot === undefined)
+      throw snapshotRefused(group, "no such replica");
     if (snapshot.index <= node.commit || message.term < node.term) {
       // The snapshot is outdated. The core responds with this replica's progress.
       replica.step(message);
       return;
     }
     const isBusy = this.#isReceiving || node.pendingSnapshotIndex !== 0;
-    if (isBusy) throw refused(group, "another snapshot is being taken over");
+    if (isBusy) throw snapshotRefused(group, "another snapshot is being taken over");
     this.#isReceiving = true;
     try {
       await staging.stage({ group, index: snapshot.index }, chunks);
@@ -140,7 +141,7 @@ export class SnapshotExchange {
 }
 
 /** Creates the error that the sender of a refused snapshot receives. */
-export function refused(group: number, reason: string): ClusterError {
+export function snapshotRefused(group: number, reason: string): ClusterError {
   return new ClusterError("SNAPSHOT_REFUSED", `A snapshot of group ${group}: ${reason}`, {
     details: { group },
   });

@@ -26,7 +26,7 @@ export function splitResponses(responses: readonly Message[]): SnapshotResponses
 }
 
 /** Restores a state machine from a staged image, and then removes the image. */
-export async function takeOver(
+export async function restoreStagedSnapshot(
   staging: SnapshotStaging,
   machine: StateMachine,
   staged: StagedSnapshot,

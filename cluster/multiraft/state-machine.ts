@@ -56,13 +56,13 @@ export interface StateMachine {
    * or would be refused for another reason. It is called at most once per refusal, and not when
    * leadership ends.
    */
-  onRoom?(): void;
+  onCapacity?(): void;
   /**
    * Called before this replica starts as its group's only survivor. Entries that other replicas had
    * after `lastIndex` are lost, although their effects may have reached the outside. It must
    * resolve once that is recorded durably. Entries up to `lastIndex` are still applied as usual.
    */
-  onSetBack?(lastIndex: number): Promise<void>;
+  onRollback?(lastIndex: number): Promise<void>;
   /**
    * Takes a consistent image of the state for another replica.
    *

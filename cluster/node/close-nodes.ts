@@ -11,7 +11,7 @@ export type GroupMember = Pick<Replica, "group" | "replicaId" | "appliedIndex" |
  * with it, and its fellow voters in the metadata group. A learner of the metadata group does not
  * need to watch that group's nodes.
  */
-export function findCloseNodes(replicas: readonly GroupMember[]): ReadonlySet<number> {
+export function findGroupPeerNodes(replicas: readonly GroupMember[]): ReadonlySet<number> {
   const nodes = new Set<number>();
   for (const replica of replicas) {
     // Count both the newest membership in the log and the applied one, which holds until the change

@@ -3,7 +3,7 @@ import { sleep } from "#async/sleep";
 import { assertPresent } from "#base/assert";
 import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
-import { splitNotices, UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS, splitNotices } from "#base/conditions";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { KeyValueEngine } from "#engine";
 import type { PartitionTable } from "#partitioning";
@@ -13,8 +13,8 @@ import { otherSeeds, registrationOf } from "../formation/bootstrap.ts";
 import { finishSeed, seedOriginOf } from "../formation/cluster-seed.ts";
 import {
   type FounderOptions,
-  foundMetadata,
   giveUpLostNodes,
+  writeInitialMetadata,
 } from "../formation/metadata-founder.ts";
 import { ClusterMembership } from "../membership/cluster-membership.ts";
 import { FIRST_FORMAT, FORMAT_VERSION } from "../membership/data-directory.ts";
@@ -25,16 +25,20 @@ import { findNode, type NodeRecord, type NodesDocument } from "../membership/nod
 import type { Metadata } from "../metadata/metadata.ts";
 import type { PartitionLog } from "../multiraft/partition-log.ts";
 import type { ReplicaStatus } from "../multiraft/replica-status.ts";
-import { isAlone, releaseFormat } from "../operators/format-release.ts";
+import { enableNewestFormat, isOnlyNode } from "../operators/format-release.ts";
 import { OperatorServices } from "../operators/operator-services.ts";
-import { RECOVER_ALONE_SERVICE, reportsOf, TRANSFER_SERVICE } from "../placement/controller.ts";
+import {
+  RECOVER_ALONE_SERVICE,
+  requestReports,
+  TRANSFER_SERVICE,
+} from "../placement/controller.ts";
 import {
   NODE_REPORT_SERVICE,
   type NodeReport,
   type ReplicaReport,
 } from "../placement/node-report.ts";
 import { PARTITION_TABLE_DOCUMENT } from "../placement/partition-table-codec.ts";
-import { findCloseNodes } from "./close-nodes.ts";
+import { findGroupPeerNodes } from "./close-nodes.ts";
 import { type NodeFoundation, NodeMachinery } from "./node-machinery.ts";
 import { answerReport, answerTransfer, drainLeadership, reportReplicas } from "./node-services.ts";
 
@@ -46,7 +50,7 @@ const YIELD_MS = 1_000;
  * Interval at which a starting node logs that it still waits for the metadata. It is longer than a
  * new cluster's wait for its expected nodes, so that wait logs nothing.
  */
-const WAIT_TOLD_MS = 7_000;
+const WAIT_LOG_INTERVAL_MS = 7_000;
 
 /**
  * One member of a cluster: the implementation of `Cluster` that `startCluster` returns to the
@@ -90,7 +94,7 @@ export class ClusterNode implements Cluster {
       calls: transport,
       membership: this.membership,
       seedAddresses: otherSeeds(options),
-      conditions: options.conditions ?? UNHEARD_CONDITIONS,
+      conditions: options.conditions ?? NOOP_CONDITIONS,
       clock: options.clock,
       scheduler: options.scheduler,
     });
@@ -134,7 +138,7 @@ export class ClusterNode implements Cluster {
   }
 
   partitions(): readonly PartitionLog[] {
-    return this.#machinery?.replicaKeeper.replicas() ?? [];
+    return this.#machinery?.replicaManager.replicas() ?? [];
   }
 
   groups(): readonly ReplicaStatus[] {
@@ -143,7 +147,7 @@ export class ClusterNode implements Cluster {
 
   /** Returns the nodes that share groups with this node; `undefined` while it starts. */
   closeNodes(): ReadonlySet<number> | undefined {
-    return this.#machinery && findCloseNodes(this.#machinery.multiRaft.replicas());
+    return this.#machinery && findGroupPeerNodes(this.#machinery.multiRaft.replicas());
   }
 
   replicaStatus(): readonly ReplicaReport[] {
@@ -185,7 +189,7 @@ export class ClusterNode implements Cluster {
       deadlineMs,
       isAlive: (nodeId) => this.transport.isAlive(nodeId),
       isNeighbour: (nodeId) => this.#isNeighbour(nodeId),
-      reportsOf: (nodeIds, timeoutMs) => reportsOf(this.transport, nodeIds, timeoutMs),
+      reportsOf: (nodeIds, timeoutMs) => requestReports(this.transport, nodeIds, timeoutMs),
     });
   }
 
@@ -238,7 +242,7 @@ export class ClusterNode implements Cluster {
     this.#neighbours.start();
     directory.setProvisioned();
     const placement = assertPresent(documents.placement, "the partition table is known");
-    await machinery.replicaKeeper.follow(placement, false);
+    await machinery.replicaManager.follow(placement, false);
     if (seed !== undefined) finishSeed(directory);
     void this.#settle(machinery);
   }
@@ -291,7 +295,7 @@ export class ClusterNode implements Cluster {
     const { logger, scheduler, conditions } = this.#foundation.options;
     let next: ScheduledCall | undefined;
     const wait = (): void => {
-      next = scheduler.after(WAIT_TOLD_MS, () => {
+      next = scheduler.after(WAIT_LOG_INTERVAL_MS, () => {
         const nodes = this.transport
           .peers()
           .filter(({ nodeId }) => !this.transport.isAlive(nodeId));
@@ -330,7 +334,7 @@ export class ClusterNode implements Cluster {
       // Catch up with the latest table first. With an older table, the replica would add the lost
       // replicas again.
       await machinery.metadata.getLatest(PARTITION_TABLE_DOCUMENT);
-      await machinery.replicaKeeper.recoverAlone(partitionId, voters);
+      await machinery.replicaManager.recoverAlone(partitionId, voters);
       return encodeJson({});
     });
     const { clusterName, scheduler, describeProgram, secretDocuments } = this.#foundation.options;
@@ -358,9 +362,9 @@ export class ClusterNode implements Cluster {
    */
   #writeNodes(founder: FounderOptions): Promise<void> {
     const { logger } = founder.options;
-    return this.#insist(
+    return this.#retryUntilDone(
       async () => {
-        await Promise.all([foundMetadata(founder), giveUpLostNodes(founder)]);
+        await Promise.all([writeInitialMetadata(founder), giveUpLostNodes(founder)]);
       },
       (error) => logger.warn("Could not write the nodes; trying again", { error }),
     );
@@ -373,22 +377,25 @@ export class ClusterNode implements Cluster {
   #settle(machinery: NodeMachinery): Promise<void> {
     this.#isSettling = true;
     const { logger } = this.#foundation.options;
-    const { metadata, replicaKeeper, documents } = machinery;
-    return this.#insist(
+    const { metadata, replicaManager, documents } = machinery;
+    return this.#retryUntilDone(
       async () => {
         await this.#refreshRegistration(machinery);
         this.#isSettling = false;
-        await this.#releaseAlone(machinery);
+        await this.#upgradeFormatIfAlone(machinery);
         await metadata.getLatest(PARTITION_TABLE_DOCUMENT);
         if (documents.placement === undefined || this.#isClosed) return;
-        replicaKeeper.follow(documents.placement, true).catch(() => undefined);
+        replicaManager.follow(documents.placement, true).catch(() => undefined);
       },
       (error) => logger.debug("The metadata has no leader yet", { error }),
     );
   }
 
   /** Retries the action until it succeeds or the node stops. */
-  async #insist(action: () => Promise<void>, onFailed: (error: unknown) => void): Promise<void> {
+  async #retryUntilDone(
+    action: () => Promise<void>,
+    onFailed: (error: unknown) => void,
+  ): Promise<void> {
     const { scheduler } = this.#foundation.options;
     for (let retries = 0; !this.#isClosed; retries++) {
       try {
@@ -406,10 +413,10 @@ export class ClusterNode implements Cluster {
    * Enables the newest format if this is the only node. Other nodes might still run an earlier
    * version, so in a larger cluster an operator finishes the upgrade.
    */
-  async #releaseAlone({ documents }: NodeMachinery): Promise<void> {
+  async #upgradeFormatIfAlone({ documents }: NodeMachinery): Promise<void> {
     const { nodes } = documents;
     if (nodes === undefined || this.format >= FORMAT_VERSION) return;
-    if (isAlone(nodes, this.#nodeId)) await releaseFormat(this);
+    if (isOnlyNode(nodes, this.#nodeId)) await enableNewestFormat(this);
   }
 
   /** Registers again if this node's record in the nodes document differs from its configuration. */

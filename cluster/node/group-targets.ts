@@ -7,7 +7,7 @@ import type { GroupTarget } from "../placement/group-keeper.ts";
 import { findPlacement } from "../placement/placement-table.ts";
 import { METADATA_GROUP } from "../placement/replica-places.ts";
 
-export interface TargetFacts {
+export interface NodeLiveness {
   isAlive(nodeId: number): boolean;
   /** Whether a node has been given up. */
   isGone(record: NodeRecord): boolean;
@@ -17,9 +17,9 @@ export interface TargetFacts {
 export function groupTarget(
   documents: ClusterDocuments,
   status: ReplicaStatus,
-  facts: TargetFacts,
+  liveness: NodeLiveness,
 ): GroupTarget | undefined {
-  if (status.group === METADATA_GROUP) return metadataTarget(documents, status, facts);
+  if (status.group === METADATA_GROUP) return metadataTarget(documents, status, liveness);
   const { placement } = documents;
   const partition = placement && findPlacement(placement, status.group - 1);
   const version = targetVersion(documents, status.group);
@@ -41,7 +41,7 @@ export function targetVersion({ placement }: ClusterDocuments, group: number): s
 function metadataTarget(
   { nodes: document }: ClusterDocuments,
   { confState }: ReplicaStatus,
-  facts: TargetFacts,
+  liveness: NodeLiveness,
 ): GroupTarget | undefined {
   if (document === undefined) return undefined;
   const nodes = document.nodes.map((record) => ({
@@ -49,8 +49,8 @@ function metadataTarget(
     machine: machineOf(record),
     isFirst: machineOf(record) === record.nodeName,
     mayVote: mayVoteOnMetadata(record),
-    isAlive: facts.isAlive(record.nodeId),
-    isGone: facts.isGone(record),
+    isAlive: liveness.isAlive(record.nodeId),
+    isGone: liveness.isGone(record),
   }));
   const members = planMetadataMembers(nodes, confState.voters);
   return { ...members, version: JSON.stringify(members) };

@@ -3,8 +3,8 @@ import type { KeyValueEngine } from "#engine";
 import { EMPTY_CONF_STATE } from "#raft";
 import type { NodeTransport } from "#transport";
 import type { ClusterOptions, StartedParts } from "../cluster-options.ts";
-import { Admission } from "../formation/admission.ts";
-import type { Bootstrapped } from "../formation/bootstrap.ts";
+import { NodeAdmission } from "../formation/admission.ts";
+import type { BootstrapResult } from "../formation/bootstrap.ts";
 import type { StagedSeed } from "../formation/cluster-seed.ts";
 import type { ClusterMembership } from "../membership/cluster-membership.ts";
 import { type DataDirectory, PARTS_FORMAT } from "../membership/data-directory.ts";
@@ -17,10 +17,10 @@ import { MultiRaft } from "../multiraft/multi-raft.ts";
 import type { Replica } from "../multiraft/replica.ts";
 import type { ReplicaStatus } from "../multiraft/replica-status.ts";
 import { ClusterDocuments } from "../placement/cluster-documents.ts";
-import { PlacementController, reportsOf } from "../placement/controller.ts";
-import { GroupKeeper, type GroupTarget } from "../placement/group-keeper.ts";
-import { mayLead } from "../placement/node-report.ts";
-import { ReplicaKeeper } from "../placement/replica-keeper.ts";
+import { PlacementController, requestReports } from "../placement/controller.ts";
+import { type GroupTarget, RaftGroupController } from "../placement/group-keeper.ts";
+import { replicaCanLead } from "../placement/node-report.ts";
+import { ReplicaManager } from "../placement/replica-keeper.ts";
 import { METADATA_GROUP } from "../placement/replica-places.ts";
 import { groupTarget, targetVersion } from "./group-targets.ts";
 import { deferTurn } from "./runtime.ts";
@@ -33,7 +33,7 @@ export interface NodeFoundation {
   readonly engine: KeyValueEngine;
   readonly transport: NodeTransport;
   /** The result of joining or creating a cluster; `undefined` for a member that restarts. */
-  readonly bootstrapped: Bootstrapped | undefined;
+  readonly bootstrapped: BootstrapResult | undefined;
   /** The initial data of the partitions, if this node creates the cluster from a seed. */
   readonly seed: StagedSeed | undefined;
 }
@@ -61,9 +61,9 @@ export class NodeMachinery {
   readonly group: MetadataGroup;
   readonly metadata: ReplicatedMetadata;
   readonly controller: PlacementController;
-  readonly groupKeeper: GroupKeeper;
-  readonly replicaKeeper: ReplicaKeeper;
-  readonly admission: Admission;
+  readonly groupController: RaftGroupController;
+  readonly replicaManager: ReplicaManager;
+  readonly admission: NodeAdmission;
 
   private constructor(
     foundation: NodeFoundation,
@@ -76,8 +76,8 @@ export class NodeMachinery {
     this.group = groups.group;
     this.metadata = groups.metadata;
     this.controller = this.#createController(foundation, host);
-    this.groupKeeper = this.#createGroupKeeper(foundation);
-    this.replicaKeeper = this.#createReplicaKeeper(foundation, host);
+    this.groupController = this.#createGroupController(foundation);
+    this.replicaManager = this.#createReplicaManager(foundation, host);
     this.admission = this.#createAdmission(foundation, host);
   }
 
@@ -92,7 +92,7 @@ export class NodeMachinery {
       onNodes: (nodes) => host.onNodes(nodes),
       onTable: (table) => {
         // `follow` logs and retries its failures itself.
-        machinery?.replicaKeeper.follow(table, false).catch(() => undefined);
+        machinery?.replicaManager.follow(table, false).catch(() => undefined);
       },
       onChange: () => machinery?.poke(),
     });
@@ -114,16 +114,16 @@ export class NodeMachinery {
    * after any change.
    */
   poke(): void {
-    this.groupKeeper.poke();
+    this.groupController.poke();
     this.controller.poke();
   }
 
   async close(): Promise<void> {
     this.controller.close();
-    this.groupKeeper.close();
+    this.groupController.close();
     this.metadata.close();
     this.documents.close();
-    await this.replicaKeeper.close();
+    await this.replicaManager.close();
     await this.multiRaft.close();
   }
 
@@ -141,25 +141,25 @@ export class NodeMachinery {
     });
   }
 
-  #createGroupKeeper({ options, transport }: NodeFoundation): GroupKeeper {
+  #createGroupController({ options, transport }: NodeFoundation): RaftGroupController {
     const { clock, scheduler, logger } = options;
-    const facts = {
+    const liveness = {
       isAlive: (nodeId: number) => transport.isAlive(nodeId),
       isGone: (record: NodesDocument["nodes"][number]) => this.controller.isGone(record),
     };
-    return new GroupKeeper({
+    return new RaftGroupController({
       replicas: () => this.multiRaft.replicas(),
       targetOf: (status) => {
-        const target = groupTarget(this.documents, status, facts);
+        const target = groupTarget(this.documents, status, liveness);
         return target !== undefined && this.#mayGrow(status, target) ? target : undefined;
       },
       versionOf: (group) => targetVersion(this.documents, group),
-      isAlive: facts.isAlive,
+      isAlive: liveness.isAlive,
       mayShrink: (group, change) =>
         group === METADATA_GROUP || (options.mayShrink?.(group - 1, change) ?? true),
       mayLead: async (group, nodeId) => {
-        const [report] = await reportsOf(transport, [nodeId]);
-        return report !== undefined && mayLead(report, group - 1);
+        const [report] = await requestReports(transport, [nodeId]);
+        return report !== undefined && replicaCanLead(report, group - 1);
       },
       clock,
       scheduler,
@@ -182,10 +182,10 @@ export class NodeMachinery {
     return false;
   }
 
-  #createReplicaKeeper(foundation: NodeFoundation, host: MachineryHost): ReplicaKeeper {
+  #createReplicaManager(foundation: NodeFoundation, host: MachineryHost): ReplicaManager {
     const { options, directory, seed } = foundation;
     const { nodeId, isProvisioned } = directory.identity;
-    return new ReplicaKeeper({
+    return new ReplicaManager({
       nodeId,
       multiRaft: this.multiRaft,
       scheduler: options.scheduler,
@@ -196,12 +196,12 @@ export class NodeMachinery {
       createStateMachine: (partitionId, log) =>
         options.createStateMachine(partitionId, log, host.started),
       dropStateMachine: async (partitionId) => options.dropStateMachine?.(partitionId),
-      onChange: () => this.groupKeeper.poke(),
+      onChange: () => this.groupController.poke(),
     });
   }
 
-  #createAdmission({ directory, transport }: NodeFoundation, host: MachineryHost): Admission {
-    return new Admission({
+  #createAdmission({ directory, transport }: NodeFoundation, host: MachineryHost): NodeAdmission {
+    return new NodeAdmission({
       calls: transport,
       metadata: this.metadata,
       clusterFingerprint: host.membership.clusterFingerprint,
@@ -239,7 +239,7 @@ function openGroups(
     transport,
     snapshotTransport: transport,
     peers: transport,
-    replicas: documents.places,
+    replicas: documents.locations,
     limits: { ...raftLimits(log, timing), ...options.groupLimits },
     ...(timing?.tickMs === undefined ? {} : { tickMs: timing.tickMs }),
     metrics,

@@ -5,8 +5,8 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { MultiRaft } from "../multiraft/multi-raft.ts";
 import type { Replica } from "../multiraft/replica.ts";
 import {
-  canLead,
   type NodeReport,
+  nodeCanLead,
   type ReplicaReport,
   reportReplica,
 } from "../placement/node-report.ts";
@@ -61,7 +61,7 @@ export interface DrainOptions {
   reportsOf(nodeIds: readonly number[], timeoutMs: number): Promise<readonly NodeReport[]>;
 }
 
-const LOOK_MS = 10;
+const POLL_MS = 10;
 /**
  * A transfer that has not completed within this time is retried, with the best candidate at that
  * point.
@@ -75,7 +75,7 @@ const REPEAT_MS = 300;
 export async function drainLeadership(options: DrainOptions): Promise<void> {
   const { multiRaft, clock, scheduler } = options;
   const endMs = clock.monotonicMs() + options.deadlineMs;
-  const askedAtMs = new Map<number, number>();
+  const requestedAtMs = new Map<number, number>();
   let unfit: readonly number[] = [];
   let reportedAtMs = Number.NEGATIVE_INFINITY;
   for (;;) {
@@ -85,7 +85,7 @@ export async function drainLeadership(options: DrainOptions): Promise<void> {
     if (clock.monotonicMs() - reportedAtMs >= REPEAT_MS) {
       const nodeIds = led.flatMap(({ candidates }) => candidates.map(({ node }) => node));
       const reports = await options.reportsOf([...new Set(nodeIds)], REPEAT_MS);
-      unfit = reports.filter((report) => !canLead(report)).map(({ nodeId }) => nodeId);
+      unfit = reports.filter((report) => !nodeCanLead(report)).map(({ nodeId }) => nodeId);
       reportedAtMs = clock.monotonicMs();
     }
     const nowMs = clock.monotonicMs();
@@ -96,11 +96,12 @@ export async function drainLeadership(options: DrainOptions): Promise<void> {
     });
     if (open.length === 0 || nowMs >= endMs) return;
     for (const { replica, successor } of open) {
-      if (nowMs - (askedAtMs.get(replica.group) ?? Number.NEGATIVE_INFINITY) < REPEAT_MS) continue;
-      askedAtMs.set(replica.group, nowMs);
+      if (nowMs - (requestedAtMs.get(replica.group) ?? Number.NEGATIVE_INFINITY) < REPEAT_MS)
+        continue;
+      requestedAtMs.set(replica.group, nowMs);
       replica.transferLeadership(successor);
     }
-    await sleep(scheduler, LOOK_MS);
+    await sleep(scheduler, POLL_MS);
   }
 }
 

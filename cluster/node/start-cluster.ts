@@ -1,12 +1,12 @@
 import { ClusterError } from "#base/cluster-error";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import { encodeJson } from "#base/json-bytes";
 import type { KeyValueEngine } from "#engine";
 import type { NodeTransport, NodeTransportOptions } from "#transport";
 import type { Cluster, ClusterOptions } from "../cluster-options.ts";
 import { Bootstrap, otherSeeds } from "../formation/bootstrap.ts";
 import { hasAbandonedSeed, stageSeed } from "../formation/cluster-seed.ts";
-import { ClusterSigns } from "../formation/cluster-signs.ts";
+import { ExistingClusterSigns } from "../formation/cluster-signs.ts";
 import { DataDirectory } from "../membership/data-directory.ts";
 import { openDirectoryFiles } from "../membership/directory-files.ts";
 import {
@@ -44,7 +44,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
      * cluster.
      */
     let isPreparing = true;
-    const signs = new ClusterSigns(options.clock, options.conditions ?? UNHEARD_CONDITIONS);
+    const signs = new ExistingClusterSigns(options.clock, options.conditions ?? NOOP_CONDITIONS);
     const transport = await openTransport(options, directory, {
       onExpected: (caller) => signs.noteCaller(caller),
       admit: (identity) => node?.refusalOf(identity),
@@ -123,7 +123,7 @@ async function openTransport(
     },
   });
   const { RelayedTransport } = await import("#transport");
-  const conditions = options.conditions ?? UNHEARD_CONDITIONS;
+  const conditions = options.conditions ?? NOOP_CONDITIONS;
   const { admit } = hooks;
   return new RelayedTransport(transport, { scheduler, defer, admit, logger, conditions });
 }

@@ -10,7 +10,7 @@ import {
 import { editDocument } from "../metadata/edit-document.ts";
 import { collectReports } from "../placement/controller.ts";
 import type { NodeReport } from "../placement/node-report.ts";
-import type { ReleasedFormatReply } from "./replies.ts";
+import type { FinishUpgradeReply } from "./replies.ts";
 
 /**
  * Lets all nodes write the newest format. From then on, no earlier version can open their
@@ -20,9 +20,9 @@ import type { ReleasedFormatReply } from "./replies.ts";
  * version may have written that and dropped the fields that it does not know.
  * @throws ClusterError `CONFLICT` if a node does not respond or does not know the format
  */
-export async function releaseFormat(
+export async function enableNewestFormat(
   cluster: Pick<Cluster, "calls" | "membership" | "metadata">,
-): Promise<ReleasedFormatReply> {
+): Promise<FinishUpgradeReply> {
   const reports = await collectReports(cluster);
   let previousFormat = FORMAT_VERSION;
   await editDocument(cluster.metadata, NODES_DOCUMENT, (document) => {
@@ -40,7 +40,7 @@ export async function releaseFormat(
  * Whether this node is the only one that is not gone. It then need not wait for other nodes to
  * upgrade.
  */
-export function isAlone({ nodes }: NodesDocument, nodeId: number): boolean {
+export function isOnlyNode({ nodes }: NodesDocument, nodeId: number): boolean {
   return nodes.every((node) => node.nodeId === nodeId || node.storageState === "gone");
 }
 

@@ -19,8 +19,8 @@ import { allReplicas, type PartitionPlacement, withNodes } from "../placement/pl
 import {
   type Replication,
   refusalOfReplication,
+  replicationWarning,
   voterCountFor,
-  weaknessOfReplication,
 } from "../placement/replication.ts";
 import type { OperatorOptions } from "./operator-services.ts";
 import type {
@@ -37,10 +37,10 @@ import {
   checkHolds,
   editPartition,
   editTable,
-  idOf,
   type JsonRequest,
   partitionIn,
   readTable,
+  readWholeNumber,
 } from "./table-editor.ts";
 
 const CALL_TIMEOUT_MS = 3_000;
@@ -84,8 +84,8 @@ export class OperatorPartitions {
   }
 
   /** Puts a partition on given nodes, or stops and resumes its automatic placement. */
-  async place(request: JsonRequest): Promise<ChangedPartitionReply> {
-    const partitionId = idOf(request, "partitionId");
+  async setPlacement(request: JsonRequest): Promise<ChangedPartitionReply> {
+    const partitionId = readWholeNumber(request, "partitionId");
     const { nodes: nodeIds, isFrozen } = request;
     if (nodeIds !== undefined) this.#checkNodes(nodeIds);
     return editPartition(this.#options.cluster.metadata, partitionId, (partition) => {
@@ -104,7 +104,7 @@ export class OperatorPartitions {
    * leadership.
    */
   async pin(request: JsonRequest): Promise<ChangedPartitionReply> {
-    const partitionId = idOf(request, "partitionId");
+    const partitionId = readWholeNumber(request, "partitionId");
     const { nodeId, isFrozen } = request;
     const result = await editPartition(this.#options.cluster.metadata, partitionId, (partition) => {
       const pinnedNode = nodeId === undefined ? partition.pinnedNode : (nodeId ?? undefined);
@@ -132,8 +132,8 @@ export class OperatorPartitions {
   /** Requests that a partition's leader transfer leadership to a node now. */
   async transfer(request: JsonRequest): Promise<TransferReply> {
     const { cluster } = this.#options;
-    const partitionId = idOf(request, "partitionId");
-    const nodeId = idOf(request, "nodeId");
+    const partitionId = readWholeNumber(request, "partitionId");
+    const nodeId = readWholeNumber(request, "nodeId");
     const table = await readTable(this.#options.cluster.metadata);
     checkHolds(partitionIn(table, partitionId), nodeId);
     const leader = leadersOf(await collectReports(cluster)).get(partitionId);
@@ -180,8 +180,9 @@ export class OperatorPartitions {
    * Changes the number of copies. Unless forced, it refuses a number that the nodes cannot hold.
    */
   async setConfig(request: JsonRequest): Promise<ChangedConfigReply> {
-    const nodeCopies = idOf(request, "nodeCopies");
-    const zoneCopies = request["zoneCopies"] === undefined ? 1 : idOf(request, "zoneCopies");
+    const nodeCopies = readWholeNumber(request, "nodeCopies");
+    const zoneCopies =
+      request["zoneCopies"] === undefined ? 1 : readWholeNumber(request, "zoneCopies");
     const replication = { nodeCopies, zoneCopies };
     const eligible = this.#eligible();
     const zones = onePerMachine(eligible).map(({ location }) => location);
@@ -218,7 +219,7 @@ export class OperatorPartitions {
 }
 
 function weaknessOn(replication: Replication, nodes: readonly NodeInfo[]): string | undefined {
-  return weaknessOfReplication(replication, onePerMachine(nodes).length, hostWord(nodes));
+  return replicationWarning(replication, onePerMachine(nodes).length, hostWord(nodes));
 }
 
 /**
@@ -235,7 +236,7 @@ function checkNotLeaving(
   throw new ClusterError("CONFLICT", `${text}. Try again in a few seconds`);
 }
 
-interface PartitionFacts {
+interface PartitionContext {
   readonly leader: LeaderReport | undefined;
   readonly reports: readonly NodeReport[];
   /** Voters that a partition has when its placement is complete. */
@@ -244,7 +245,7 @@ interface PartitionFacts {
 
 function describePartition(
   partition: PartitionPlacement,
-  { leader, reports, wantedCount }: PartitionFacts,
+  { leader, reports, wantedCount }: PartitionContext,
 ): PartitionReply {
   const { partitionId, keys, replicas, leaving, pinnedNode } = partition;
   const reported = new Map(reports.map((node) => [node.nodeId, node.replicas]));

@@ -10,14 +10,20 @@ import {
 } from "../placement/placement-table.ts";
 import type { OperatorOptions } from "./operator-services.ts";
 import type { ChangedPartitionReply, RecoverReply, SurvivorReply } from "./replies.ts";
-import { hasMajority, membersOf, replicasOf, type Survivor, survivorsAmong } from "./survivors.ts";
+import {
+  hasMajority,
+  membersOf,
+  replicasOf,
+  type SurvivingReplica,
+  survivorsAmong,
+} from "./survivors.ts";
 import {
   checkHolds,
   editPartition,
-  idOf,
   type JsonRequest,
   partitionIn,
   readTable,
+  readWholeNumber,
 } from "./table-editor.ts";
 
 /**
@@ -42,8 +48,8 @@ export class OperatorRecovery {
    *   changing
    */
   async rebuild(request: JsonRequest): Promise<ChangedPartitionReply> {
-    const partitionId = idOf(request, "partitionId");
-    const nodeId = idOf(request, "nodeId");
+    const partitionId = readWholeNumber(request, "partitionId");
+    const nodeId = readWholeNumber(request, "nodeId");
     const { cluster } = this.#options;
     const living = new Set(
       cluster.membership
@@ -82,7 +88,7 @@ export class OperatorRecovery {
   async unsafeRecover(request: JsonRequest): Promise<RecoverReply> {
     const { cluster } = this.#options;
     const { metadata } = cluster;
-    const partitionId = idOf(request, "partitionId");
+    const partitionId = readWholeNumber(request, "partitionId");
     if (request["acceptDataLoss"] !== true) {
       throw new ClusterError("INVALID_REQUEST", 'Nothing is done without "acceptDataLoss": true');
     }
@@ -128,7 +134,12 @@ export class OperatorRecovery {
   }
 }
 
-function describeSurvivor({ nodeId, replicaId, lastTerm, lastIndex }: Survivor): SurvivorReply {
+function describeSurvivor({
+  nodeId,
+  replicaId,
+  lastTerm,
+  lastIndex,
+}: SurvivingReplica): SurvivorReply {
   return { nodeId, replicaId, lastTerm, lastIndex };
 }
 
@@ -141,7 +152,10 @@ function checkNames(
   {
     present,
     survivors,
-  }: { readonly present: readonly Survivor[]; readonly survivors: readonly SurvivorReply[] },
+  }: {
+    readonly present: readonly SurvivingReplica[];
+    readonly survivors: readonly SurvivorReply[];
+  },
   { replicas }: PartitionPlacement,
 ): void {
   if (!Array.isArray(names)) return;

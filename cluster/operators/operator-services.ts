@@ -29,11 +29,11 @@ import {
 } from "../placement/partition-table-codec.ts";
 import { allReplicas, type PlacementTable, routingTableOf } from "../placement/placement-table.ts";
 import { refusalOfReplication } from "../placement/replication.ts";
-import { releaseFormat } from "./format-release.ts";
+import { enableNewestFormat } from "./format-release.ts";
 import { OperatorPartitions } from "./operator-partitions.ts";
 import { OperatorRecovery } from "./operator-recovery.ts";
 import type { ChangedNodeReply, DocumentReply, OperatorReplies, StatusReply } from "./replies.ts";
-import { idOf, type JsonRequest, tableOf } from "./table-editor.ts";
+import { type JsonRequest, readWholeNumber, tableOf } from "./table-editor.ts";
 
 /** The dependencies of the handlers of operators' calls. */
 export interface OperatorOptions {
@@ -87,7 +87,7 @@ export class OperatorServices {
     const partitions = this.#partitions;
     const handlers: Handlers = {
       "cluster.status": () => this.#status(),
-      "cluster.finishUpgrade": () => releaseFormat(this.#options.cluster),
+      "cluster.finishUpgrade": () => enableNewestFormat(this.#options.cluster),
       "nodes.list": () => this.#listNodes(),
       "nodes.remove": (request) => this.#removeNode(request),
       "nodes.setWorkerState": (request) => {
@@ -101,7 +101,7 @@ export class OperatorServices {
         });
       },
       "partitions.list": () => partitions.list(),
-      "partitions.placement": (request) => partitions.place(request),
+      "partitions.placement": (request) => partitions.setPlacement(request),
       "partitions.pin": (request) => partitions.pin(request),
       "partitions.transfer": (request) => partitions.transfer(request),
       "partitions.unsafeRecover": (request) => recovery.unsafeRecover(request),
@@ -174,7 +174,7 @@ export class OperatorServices {
   }
 
   async #removeNode(request: JsonRequest): Promise<OperatorReplies["nodes.remove"]> {
-    const nodeId = idOf(request, "nodeId");
+    const nodeId = readWholeNumber(request, "nodeId");
     await this.#requireEmpty(nodeId);
     await this.#editNodes((document) => {
       const record = nodeIn(document, nodeId);
@@ -224,7 +224,7 @@ export class OperatorServices {
     request: JsonRequest,
     change: Partial<Pick<NodeRecord, "workerState" | "storageState">>,
   ): Promise<ChangedNodeReply> {
-    const nodeId = idOf(request, "nodeId");
+    const nodeId = readWholeNumber(request, "nodeId");
     const { replication } = await this.#table();
     await this.#editNodes((document) => {
       const record = nodeIn(document, nodeId);
@@ -277,7 +277,7 @@ export class OperatorServices {
   async #putMetadata(request: JsonRequest): Promise<OperatorReplies["metadata.put"]> {
     const { metadata } = this.#options.cluster;
     const name = textOf(request, "name");
-    const version = idOf(request, "version");
+    const version = readWholeNumber(request, "version");
     const contents = contentsOf(name, request);
     const present = (await metadata.getLatest(name))?.version ?? 0;
     if (request["isDryRun"] === true && present === version) return { isWritten: false, version };

@@ -19,7 +19,7 @@ import type { Replication } from "../placement/replication.ts";
 export interface OperatorReplies {
   readonly "cluster.provision": ProvisionReply;
   readonly "cluster.status": StatusReply;
-  readonly "cluster.finishUpgrade": ReleasedFormatReply;
+  readonly "cluster.finishUpgrade": FinishUpgradeReply;
   readonly "nodes.list": { readonly nodes: readonly ListedNodeReply[] };
   readonly "nodes.remove": { readonly nodeId: number };
   readonly "nodes.setWorkerState": ChangedNodeReply;
@@ -46,7 +46,7 @@ export interface ProvisionReply {
 }
 
 /** The result of letting nodes write a newer format. */
-export interface ReleasedFormatReply {
+export interface FinishUpgradeReply {
   readonly format: number;
   /** The format before the call. It equals `format` if nothing changed. */
   readonly previousFormat: number;
@@ -76,13 +76,13 @@ export interface ChangedNodeReply {
   readonly storageState?: StorageState;
 }
 
-export interface ReplicaPlace {
+export interface ReplicaLocation {
   readonly replicaId: number;
   readonly nodeId: number;
 }
 
 /** A replica from the partition table, with its node's report if there is one. */
-export interface MemberReply extends Partial<ReplicaReport>, ReplicaPlace {
+export interface MemberReply extends Partial<ReplicaReport>, ReplicaLocation {
   readonly replicaId: number;
 }
 
@@ -91,8 +91,8 @@ export interface PartitionReply {
   readonly partitionId: number;
   readonly startKey: string;
   readonly endKey: string;
-  readonly replicas: readonly ReplicaPlace[];
-  readonly leaving: readonly ReplicaPlace[];
+  readonly replicas: readonly ReplicaLocation[];
+  readonly leaving: readonly ReplicaLocation[];
   readonly pinnedNode?: number | undefined;
   readonly isLeadershipFrozen: boolean;
   readonly isPlacementFrozen: boolean;
@@ -125,7 +125,7 @@ export interface TransferReply {
 }
 
 /** A surviving replica of a partition, and the end of its log. */
-export interface SurvivorReply extends ReplicaPlace {
+export interface SurvivorReply extends ReplicaLocation {
   readonly lastTerm: number;
   readonly lastIndex: number;
 }

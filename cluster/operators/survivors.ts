@@ -3,7 +3,7 @@ import type { NodeReport, ReplicaReport } from "../placement/node-report.ts";
 import { allReplicas, type PartitionPlacement } from "../placement/placement-table.ts";
 
 /** A surviving replica, as its node reports it. */
-export interface Survivor extends ReplicaReport {
+export interface SurvivingReplica extends ReplicaReport {
   readonly nodeId: number;
 }
 
@@ -11,7 +11,7 @@ export interface Survivor extends ReplicaReport {
 export function replicasOf(
   partition: PartitionPlacement,
   reports: readonly NodeReport[],
-): Survivor[] {
+): SurvivingReplica[] {
   const isListed = ({ partitionId, replicaId }: ReplicaReport) =>
     partitionId === partition.partitionId &&
     allReplicas(partition).some((replica) => replica.replicaId === replicaId);
@@ -26,7 +26,7 @@ export function replicasOf(
  * Returns the replicas that could continue alone, with the newest log first. It leaves out replicas
  * that were about to join and know no members, since they have no data yet.
  */
-export function survivorsAmong(answering: readonly Survivor[]): Survivor[] {
+export function survivorsAmong(answering: readonly SurvivingReplica[]): SurvivingReplica[] {
   const found = answering.filter((replica) => membersOf(replica).length > 0);
   // Compare as in an election: of the surviving logs, only the newest has everything that was
   // committed. A longer log of an older term may come from a leader that was cut off.
@@ -42,8 +42,8 @@ export function survivorsAmong(answering: readonly Survivor[]): Survivor[] {
  * Whether the survivors are a quorum of a replica's membership, so that they can elect a leader.
  */
 export function hasMajority(
-  { voters, votersOutgoing }: Survivor,
-  survivors: readonly Survivor[],
+  { voters, votersOutgoing }: SurvivingReplica,
+  survivors: readonly SurvivingReplica[],
 ): boolean {
   const isLiving = (id: number) => survivors.some(({ replicaId }) => replicaId === id);
   return [voters, votersOutgoing]

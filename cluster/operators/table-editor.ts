@@ -70,7 +70,7 @@ export function checkHolds({ partitionId, replicas }: PartitionPlacement, nodeId
 }
 
 /** Reads a field that must be a non-negative integer. */
-export function idOf(request: JsonRequest, name: string): number {
+export function readWholeNumber(request: JsonRequest, name: string): number {
   const value = request[name];
   if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;
   throw new ClusterError("INVALID_REQUEST", `"${name}" is a whole number`);

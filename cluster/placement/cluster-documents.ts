@@ -3,7 +3,7 @@ import { decodeNodes, NODES_DOCUMENT, type NodesDocument } from "../membership/n
 import type { Metadata, MetadataDocument } from "../metadata/metadata.ts";
 import { decodePartitionTable, PARTITION_TABLE_DOCUMENT } from "./partition-table-codec.ts";
 import { type PlacementTable, routingTableOf } from "./placement-table.ts";
-import { ReplicaPlaces } from "./replica-places.ts";
+import { ReplicaLocations } from "./replica-places.ts";
 
 /** Receives changes of the nodes document and the partition table. */
 export interface DocumentListener {
@@ -17,7 +17,7 @@ export interface DocumentListener {
 /** This node's current copy of the nodes document and the partition table. */
 export class ClusterDocuments {
   /** The node of each replica, according to the newest partition table. */
-  readonly places = new ReplicaPlaces();
+  readonly locations = new ReplicaLocations();
   readonly #listener: DocumentListener;
   readonly #tableListeners = new Set<(table: PartitionTable) => void>();
   #nodes: NodesDocument | undefined;
@@ -51,16 +51,16 @@ export class ClusterDocuments {
   /** Starts watching both documents, and resolves once both have been received. */
   follow(metadata: Metadata): Promise<void> {
     return new Promise((resolve) => {
-      const look = () => {
+      const resolveIfComplete = () => {
         if (this.#placement !== undefined && this.#nodes !== undefined) resolve();
       };
       metadata.watch(NODES_DOCUMENT, (document) => {
         this.#takeNodes(document);
-        look();
+        resolveIfComplete();
       });
       metadata.watch(PARTITION_TABLE_DOCUMENT, (document) => {
         this.#takeTable(document);
-        look();
+        resolveIfComplete();
       });
     });
   }
@@ -84,7 +84,7 @@ export class ClusterDocuments {
     const table = routingTableOf(placement);
     this.#placement = placement;
     this.#table = table;
-    this.places.update(placement);
+    this.locations.update(placement);
     if (!isFirst) this.#listener.onTable(placement);
     this.#listener.onChange();
     for (const listener of this.#tableListeners) listener(table);

@@ -13,7 +13,7 @@ import {
 import type { Metadata } from "../metadata/metadata.ts";
 import {
   type ControllerDecision,
-  decide,
+  decidePlacement,
   type PlacementSettings,
   placementNode,
 } from "./decide.ts";
@@ -83,7 +83,7 @@ const EAGER_ROUNDS = 10;
 
 /**
  * Maintains the partition table and balances leaders. In each round it collects reports from all
- * live nodes, calls `decide`, writes the changed documents and requests leadership transfers.
+ * live nodes, calls `decidePlacement`, writes the changed documents and requests leadership transfers.
  *
  * Only the metadata leader acts. All input comes from documents and reports, so any node can take
  * over. A write by a deposed controller fails the document's version check.
@@ -197,7 +197,7 @@ export class PlacementController {
       tableDocument && decodePartitionTable(tableDocument.contents, tableDocument.version);
     const reports = table === undefined ? [] : await collectReports(this.#options);
     const isBalancing = this.#isBalancingDue(nowMs);
-    const decision = decide({
+    const decision = decidePlacement({
       nodes: decodeNodes(nodesDocument.contents),
       table,
       reports,
@@ -257,14 +257,14 @@ export function collectReports({
   calls,
 }: Pick<ControllerOptions, "membership" | "calls">): Promise<readonly NodeReport[]> {
   const living = membership.nodes().filter(({ isAlive }) => isAlive);
-  return reportsOf(
+  return requestReports(
     calls,
     living.map(({ nodeId }) => nodeId),
   );
 }
 
 /** Requests a report from each given node. Nodes that do not respond in time are left out. */
-export async function reportsOf(
+export async function requestReports(
   calls: NodeCalls,
   nodeIds: readonly number[],
   timeoutMs = REPORT_TIMEOUT_MS,

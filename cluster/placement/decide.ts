@@ -9,11 +9,11 @@ import { CAUGHT_UP_ENTRIES } from "./group-change.ts";
 import { planInitialTable } from "./initial-placement.ts";
 import { machineCount, type PlacementNode } from "./node-choice.ts";
 import {
-  canLead,
   holdsMetadataVote,
   type LeaderReport,
   leadersOf,
   type NodeReport,
+  nodeCanLead,
   observedGroup,
 } from "./node-report.ts";
 import { allReplicas, nodeOfReplica, type PlacementTable } from "./placement-table.ts";
@@ -40,7 +40,7 @@ export interface PlacementSettings {
   readonly provisionWaitMs: number;
 }
 
-/** The documents, node reports and liveness that `decide` works from. */
+/** The documents, node reports and liveness that `decidePlacement` works from. */
 export interface ControllerInput {
   readonly nodes: NodesDocument;
   readonly table: PlacementTable | undefined;
@@ -70,7 +70,7 @@ const NOTHING: ControllerDecision = Object.freeze({
 });
 
 /** Decides the next step of the whole cluster's placement. */
-export function decide(input: ControllerInput): ControllerDecision {
+export function decidePlacement(input: ControllerInput): ControllerDecision {
   const { table } = input;
   if (table === undefined) return { ...NOTHING, table: planFirstTable(input) };
   const leaders = leadersOf(input.reports);
@@ -158,7 +158,7 @@ function planTransfers(
   // Nodes that are stopping or cannot write transfer their leaderships away themselves, so they are
   // not targets. Neither is a node that sent no report: it may have died since the last liveness
   // check, and the partition's keys would wait for it.
-  const fit = new Set(input.reports.filter(canLead).map(({ nodeId }) => nodeId));
+  const fit = new Set(input.reports.filter(nodeCanLead).map(({ nodeId }) => nodeId));
   const partitions: LedPartition[] = [];
   for (const partition of table.partitions) {
     const leader = leaders.get(partition.partitionId);

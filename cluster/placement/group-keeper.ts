@@ -12,7 +12,7 @@ export interface GroupTarget {
   readonly version: string;
 }
 
-export interface GroupKeeperOptions {
+export interface RaftGroupControllerOptions {
   /** Returns this node's replicas, including the replica of the metadata group. */
   replicas(): readonly Replica[];
   /**
@@ -45,7 +45,7 @@ export interface GroupKeeperOptions {
 interface GroupProgress {
   readonly term: number;
   readonly settledVersion: string | undefined;
-  readonly asked: { readonly members: string; readonly atMs: number } | undefined;
+  readonly requested: { readonly members: string; readonly atMs: number } | undefined;
 }
 
 const BUSY_MS = 100;
@@ -53,7 +53,7 @@ const BUSY_MS = 100;
  * The number of checks that use the short interval after `poke`, because this node may become the
  * leader of a group in that time.
  */
-const EAGER_LOOKS = 20;
+const EAGER_CHECKS = 20;
 /**
  * A membership change or transfer that has not taken effect within this time is requested again.
  */
@@ -66,20 +66,20 @@ const REPEAT_MS = 2_000;
  * This needs no coordination with other nodes: only a group's leader changes its members, and the
  * group refuses a change from any other replica.
  */
-export class GroupKeeper {
-  readonly #options: GroupKeeperOptions;
+export class RaftGroupController {
+  readonly #options: RaftGroupControllerOptions;
   readonly #progress = new Map<number, GroupProgress>();
   #timer: ScheduledCall | undefined;
-  #eagerLooks = 0;
+  #eagerChecks = 0;
   #isClosed = false;
 
-  constructor(options: GroupKeeperOptions) {
+  constructor(options: RaftGroupControllerOptions) {
     this.#options = options;
   }
 
   /** Checks all groups immediately, and periodically after that. */
   poke(): void {
-    this.#eagerLooks = EAGER_LOOKS;
+    this.#eagerChecks = EAGER_CHECKS;
     this.#schedule(0);
   }
 
@@ -94,9 +94,9 @@ export class GroupKeeper {
     this.#timer = this.#options.scheduler.after(delayMs, () => {
       let isBusy = false;
       for (const replica of this.#options.replicas()) {
-        if (this.#keep(replica)) isBusy = true;
+        if (this.#reconcile(replica)) isBusy = true;
       }
-      const isSoon = isBusy || this.#eagerLooks-- > 0;
+      const isSoon = isBusy || this.#eagerChecks-- > 0;
       this.#schedule(isSoon ? BUSY_MS : msToNextSecond(this.#options.clock.monotonicMs()));
     });
   }
@@ -104,7 +104,7 @@ export class GroupKeeper {
   /**
    * Takes the next step for one group. Returns true if the group has not reached its target yet.
    */
-  #keep(replica: Replica): boolean {
+  #reconcile(replica: Replica): boolean {
     if (!replica.isLeader || replica.isStopped) return false;
     const { group, term } = replica;
     const known = this.#progress.get(group);
@@ -120,17 +120,17 @@ export class GroupKeeper {
     const view = this.#view(replica, status);
     const step = nextGroupStep(target.voters, view, target.learners);
     if (step.kind === "none") {
-      this.#progress.set(group, { term, settledVersion: target.version, asked: undefined });
+      this.#progress.set(group, { term, settledVersion: target.version, requested: undefined });
       return false;
     }
     if (step.kind === "wait") return true;
     const members = JSON.stringify([view.voters, view.learners, step]);
     if (removesVoter(step, view) && !this.#options.mayShrink(group, term + members)) return true;
     const nowMs = this.#options.clock.monotonicMs();
-    const asked = progress?.asked;
-    if (asked?.members === members && nowMs - asked.atMs < REPEAT_MS) return true;
+    const requested = progress?.requested;
+    if (requested?.members === members && nowMs - requested.atMs < REPEAT_MS) return true;
     const next = { members, atMs: nowMs };
-    this.#progress.set(group, { term, settledVersion: undefined, asked: next });
+    this.#progress.set(group, { term, settledVersion: undefined, requested: next });
     if (step.kind === "transfer") {
       void this.#transfer(replica, step.replicaId);
       return true;

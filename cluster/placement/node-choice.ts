@@ -17,22 +17,22 @@ export interface PlacementNode {
 }
 
 /** Counts replicas per node, machine or zone, so that placement can balance them. */
-export class Loads<Place extends number | string> {
-  readonly #counts = new Map<Place, number>();
+export class LoadCounts<Place extends number | string> {
+  readonly #counts = new Map<Key, number>();
 
-  of(place: Place): number {
-    return this.#counts.get(place) ?? 0;
+  of(key: Key): number {
+    return this.#counts.get(key) ?? 0;
   }
 
-  add(place: Place, count: number): void {
-    this.#counts.set(place, this.of(place) + count);
+  add(key: Key, count: number): void {
+    this.#counts.set(key, this.of(key) + count);
   }
 }
 
 /** The number of replicas on each node and on each machine. */
 export class NodeLoads {
-  readonly #nodes = new Loads<number>();
-  readonly #machines = new Loads<string>();
+  readonly #nodes = new LoadCounts<number>();
+  readonly #machines = new LoadCounts<string>();
 
   add({ nodeId, machine }: PlacementNode, count: number): void {
     this.#nodes.add(nodeId, count);
@@ -94,7 +94,7 @@ export function chooseNodes(choice: NodeChoice): PlacementNode[] {
     node,
     rank: (((index - rotation) % size) + size) % size,
   }));
-  const zones = new Loads<string>();
+  const zones = new LoadCounts<string>();
   const machines = new Set<string>();
   const chosen: PlacementNode[] = [];
   const take = ({ zone, machine }: PlacementNode): void => {

@@ -75,7 +75,7 @@ export interface NodeReport {
 /**
  * True if the node can take over leaderships: it is not stopping, and has disk space for its log.
  */
-export function canLead({ isStopping, storageState }: NodeReport): boolean {
+export function nodeCanLead({ isStopping, storageState }: NodeReport): boolean {
   return !isStopping && storageState === "ready";
 }
 
@@ -83,7 +83,7 @@ export function canLead({ isStopping, storageState }: NodeReport): boolean {
  * True if the node's replica of a partition can lead: it is not restoring a snapshot, and its own
  * configuration lists it as a voter.
  */
-export function mayLead(node: NodeReport, partitionId: number): boolean {
+export function replicaCanLead(node: NodeReport, partitionId: number): boolean {
   const replica = node.replicas.find((each) => each.partitionId === partitionId);
   return replica?.isRestoring === false && replica.voters.includes(replica.replicaId);
 }
@@ -169,15 +169,15 @@ export function holdsMetadataVote(nodeId: number, reports: readonly NodeReport[]
  * membership as the leader's.
  */
 function isKnown(leader: LeaderReport, reports: readonly NodeReport[]): boolean {
-  const asked = reports
+  const voterReports = reports
     .flatMap(({ replicas }) => replicas)
     .filter(
       ({ partitionId, replicaId, isStopped }) =>
         partitionId === leader.partitionId && leader.voters.includes(replicaId) && !isStopped,
     );
   const membership = membershipOf(leader);
-  const isAgreed = asked.every((replica) => membershipOf(replica) === membership);
-  return isAgreed && asked.length > leader.voters.length / 2;
+  const isAgreed = voterReports.every((replica) => membershipOf(replica) === membership);
+  return isAgreed && voterReports.length > leader.voters.length / 2;
 }
 
 function membershipOf({ voters, votersOutgoing, learners }: ReplicaReport): string {

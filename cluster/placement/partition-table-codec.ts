@@ -1,7 +1,15 @@
 import { assert } from "#base/assert";
 import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
-import { bool, type Codec, field, lasting, optional, repeated, uint } from "#base/wire-codec";
+import {
+  bool,
+  type Codec,
+  field,
+  optional,
+  preservingMessage,
+  repeated,
+  uint,
+} from "#base/wire-codec";
 import type { PartitionKeyRange, PartitionReplica } from "#partitioning";
 import type { PartitionPlacement, PlacementTable } from "./placement-table.ts";
 import { type Replication, SINGLE_COPY } from "./replication.ts";
@@ -33,16 +41,19 @@ const key: Codec<bigint> = {
   },
 };
 
-const keyRange = lasting<PartitionKeyRange>({ start: field(1, key), end: field(2, key) });
+const keyRange = preservingMessage<PartitionKeyRange>({ start: field(1, key), end: field(2, key) });
 
-const replica = lasting<PartitionReplica>({ replicaId: field(1, uint), nodeId: field(2, uint) });
+const replica = preservingMessage<PartitionReplica>({
+  replicaId: field(1, uint),
+  nodeId: field(2, uint),
+});
 
-const replication = lasting<Replication>({
+const replication = preservingMessage<Replication>({
   nodeCopies: field(1, uint),
   zoneCopies: field(2, uint),
 });
 
-const placement = lasting<PartitionPlacement>({
+const placement = preservingMessage<PartitionPlacement>({
   partitionId: field(1, uint),
   keys: field(2, keyRange),
   replicas: repeated(3, replica),
@@ -54,7 +65,7 @@ const placement = lasting<PartitionPlacement>({
   isPlacementFrozen: field(9, bool),
 });
 
-const contentsCodec = lasting<Omit<PlacementTable, "version">>({
+const contentsCodec = preservingMessage<Omit<PlacementTable, "version">>({
   replication: field(1, replication),
   partitions: repeated(2, placement),
 });

@@ -39,7 +39,7 @@ const HYSTERESIS = 1;
  */
 const ROUNDS = 4;
 
-export interface LeaderInput {
+export interface LeaderPlanInput {
   readonly partitions: readonly LedPartition[];
   readonly nodes: readonly LeaderNode[];
   /** If false, only pinned leaders and the leaders on draining nodes move. */
@@ -54,7 +54,7 @@ export function planLeaderTransfers({
   partitions,
   nodes,
   isBalancing,
-}: LeaderInput): LeaderTransfer[] {
+}: LeaderPlanInput): LeaderTransfer[] {
   const movable = partitions.filter((partition) => !partition.isFrozen);
   const counts = new Map(nodes.map(({ nodeId }) => [nodeId, 0]));
   for (const { leaderNode } of partitions) count(counts, leaderNode, 1);

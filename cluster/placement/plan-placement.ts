@@ -1,5 +1,11 @@
 import { isSameSet } from "#base/same-set";
-import { chooseNodes, Loads, machineCount, NodeLoads, type PlacementNode } from "./node-choice.ts";
+import {
+  chooseNodes,
+  LoadCounts,
+  machineCount,
+  NodeLoads,
+  type PlacementNode,
+} from "./node-choice.ts";
 import {
   allReplicas,
   type PartitionPlacement,
@@ -74,7 +80,7 @@ class Planner {
   readonly #voterCount: number;
   readonly #loads = new NodeLoads();
   /** The number of partitions that are moving to or from each node. */
-  readonly #changing = new Loads<number>();
+  readonly #changing = new LoadCounts<number>();
   readonly #changed = new Map<number, PartitionPlacement>();
 
   constructor(input: PlacementInput) {
@@ -136,7 +142,7 @@ class Planner {
     this.#retain(wanted, current);
     if (isSameSet(wanted, current)) return;
     const gone = current.filter((nodeId) => !wanted.includes(nodeId));
-    if (!this.#hasRoom([...added, ...gone.filter((nodeId) => this.#isAlive(nodeId))])) return;
+    if (!this.#hasCapacity([...added, ...gone.filter((nodeId) => this.#isAlive(nodeId))])) return;
     this.#change(partition, wanted);
   }
 
@@ -219,7 +225,7 @@ class Planner {
     const living = this.#eligible.filter(({ isAlive }) => isAlive);
     for (let round = 0; round < this.#input.changesPerNodeMax; round++) {
       const move = this.#bestMove(living);
-      if (move === undefined || !this.#hasRoom([move.from, move.to])) return;
+      if (move === undefined || !this.#hasCapacity([move.from, move.to])) return;
       const { partition, from, to } = move;
       const nodeIds = partition.replicas.map(({ nodeId }) => (nodeId === from ? to : nodeId));
       this.#change(partition, nodeIds);
@@ -289,7 +295,7 @@ class Planner {
     }
   }
 
-  #hasRoom(nodeIds: readonly number[]): boolean {
+  #hasCapacity(nodeIds: readonly number[]): boolean {
     return nodeIds.every((nodeId) => this.#changing.of(nodeId) < this.#input.changesPerNodeMax);
   }
 

@@ -11,7 +11,7 @@ import type { Replica } from "../multiraft/replica.ts";
 import type { StateMachine } from "../multiraft/state-machine.ts";
 import { allReplicas, type PartitionPlacement, type PlacementTable } from "./placement-table.ts";
 
-export interface ReplicaKeeperOptions {
+export interface ReplicaManagerOptions {
   readonly nodeId: number;
   readonly multiRaft: MultiRaft;
   readonly scheduler: Scheduler;
@@ -48,8 +48,8 @@ const RETRY_MS = 2_000;
  * partition start. If the process dies between these steps, the remains of the old replica are
  * deleted later.
  */
-export class ReplicaKeeper {
-  readonly #options: ReplicaKeeperOptions;
+export class ReplicaManager {
+  readonly #options: ReplicaManagerOptions;
   readonly #running = new Map<number, Replica>();
   /** By partition, a promise that resolves when the result of `recoverAlone` is durable. */
   readonly #alone = new Map<number, Promise<void>>();
@@ -59,7 +59,7 @@ export class ReplicaKeeper {
   #retry: ScheduledCall | undefined;
   #isClosed = false;
 
-  constructor(options: ReplicaKeeperOptions) {
+  constructor(options: ReplicaManagerOptions) {
     this.#options = options;
   }
 
@@ -123,7 +123,7 @@ export class ReplicaKeeper {
       );
       const failed = results.find(({ status }) => status === "rejected");
       if (failed?.status === "rejected") throw failed.reason;
-      if (this.#isConfirmed) await this.#dropStrangers(table);
+      if (this.#isConfirmed) await this.#dropUnassigned(table);
     } catch (error) {
       if (this.#isClosed) return;
       this.#options.logger.error("A replica could not be started or removed", { error });
@@ -220,7 +220,7 @@ export class ReplicaKeeper {
       multiRaft.removeReplica(running);
       const replica = multiRaft.addReplica(group, replicaId, EMPTY_CONF_STATE);
       const machine = await this.#createMachine(replica);
-      await machine.onSetBack?.(replica.log.lastIndex());
+      await machine.onRollback?.(replica.log.lastIndex());
       if (this.#isClosed) return { isDurable: undefined };
       const { appliedIndex } = machine;
       const isDurable = multiRaft.leaveOthersBehind(replica, appliedIndex);
@@ -257,7 +257,7 @@ export class ReplicaKeeper {
   }
 
   /** Destroys the stored replicas that the table no longer assigns to this node. */
-  async #dropStrangers(table: PlacementTable): Promise<void> {
+  async #dropUnassigned(table: PlacementTable): Promise<void> {
     const { multiRaft, nodeId, logger } = this.#options;
     for (const partition of table.partitions) {
       const { partitionId } = partition;

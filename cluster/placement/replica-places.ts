@@ -5,7 +5,7 @@ import { groupOf } from "./replica-keeper.ts";
 /** The id of the metadata group. In this group, a replica's id equals its node's id. */
 export const METADATA_GROUP = 0;
 
-interface GroupPlaces {
+interface GroupLocations {
   readonly nodeByReplica: Map<number, number>;
   replicaByNode: Map<number, number>;
   /** Replicas that the newest table lists. */
@@ -15,8 +15,8 @@ interface GroupPlaces {
 }
 
 /** Maps replicas to nodes and back, according to the newest partition table. */
-export class ReplicaPlaces implements ReplicaDirectory {
-  readonly #groups = new Map<number, GroupPlaces>();
+export class ReplicaLocations implements ReplicaDirectory {
+  readonly #groups = new Map<number, GroupLocations>();
 
   /**
    * Applies a newer table. Removed replicas keep their mapping, since a replica never changes its
@@ -25,21 +25,21 @@ export class ReplicaPlaces implements ReplicaDirectory {
   update(table: PlacementTable): void {
     for (const partition of table.partitions) {
       const group = groupOf(partition.partitionId);
-      const places = this.#groups.get(group) ?? {
+      const locations = this.#groups.get(group) ?? {
         nodeByReplica: new Map(),
         replicaByNode: new Map(),
         listed: new Set(),
         nextReplicaId: 0,
       };
-      this.#groups.set(group, places);
-      places.replicaByNode = new Map();
+      this.#groups.set(group, locations);
+      locations.replicaByNode = new Map();
       const replicas = allReplicas(partition);
-      places.listed = new Set(replicas.map(({ replicaId }) => replicaId));
-      places.nextReplicaId = partition.nextReplicaId;
+      locations.listed = new Set(replicas.map(({ replicaId }) => replicaId));
+      locations.nextReplicaId = partition.nextReplicaId;
       for (const { replicaId, nodeId } of replicas) {
-        places.nodeByReplica.set(replicaId, nodeId);
-        const known = places.replicaByNode.get(nodeId) ?? 0;
-        places.replicaByNode.set(nodeId, Math.max(known, replicaId));
+        locations.nodeByReplica.set(replicaId, nodeId);
+        const known = locations.replicaByNode.get(nodeId) ?? 0;
+        locations.replicaByNode.set(nodeId, Math.max(known, replicaId));
       }
     }
   }
@@ -54,9 +54,9 @@ export class ReplicaPlaces implements ReplicaDirectory {
    * the abandoned replicas may come back and elect a leader before they learn of their removal.
    */
   isGone(group: number, replicaId: number): boolean {
-    const places = this.#groups.get(group);
-    if (places === undefined || replicaId >= places.nextReplicaId) return false;
-    return !places.listed.has(replicaId);
+    const locations = this.#groups.get(group);
+    if (locations === undefined || replicaId >= locations.nextReplicaId) return false;
+    return !locations.listed.has(replicaId);
   }
 
   replicaOn(group: number, nodeId: number): number | undefined {

@@ -1,4 +1,4 @@
-import type { Host } from "../membership/machines.ts";
+import type { HostWord } from "../membership/machines.ts";
 
 /**
  * The number of replicas that must have a record on disk before it is committed, and the number of
@@ -34,7 +34,7 @@ export function voterCountFor({ nodeCopies }: Replication, eligibleCount: number
 export function refusalOfReplication(
   { nodeCopies, zoneCopies }: Replication,
   zonesOfEligibleHosts: readonly string[],
-  hosts: Host = "nodes",
+  hosts: HostWord = "nodes",
 ): string | undefined {
   if (!isCount(nodeCopies) || !isCount(zoneCopies) || zoneCopies > nodeCopies) {
     return `replicas are whole numbers from 1 to ${COPIES_MAX}, and zones not more than nodes`;
@@ -51,10 +51,10 @@ export function refusalOfReplication(
 /**
  * Returns a warning if there are too few hosts for the intended fault tolerance, else `undefined`.
  */
-export function weaknessOfReplication(
+export function replicationWarning(
   { nodeCopies }: Replication,
   eligibleCount: number,
-  hosts: Host = "nodes",
+  hosts: HostWord = "nodes",
 ): string | undefined {
   const wanted = 2 * nodeCopies - 1;
   if (eligibleCount >= wanted) return undefined;

@@ -5,7 +5,7 @@ import { type ConfChange, decodeConfChange } from "./conf-change.ts";
 import type { Configuration } from "./configuration.ts";
 import type { MessageType } from "./messages.ts";
 import type { ProgressState, ProgressStatus } from "./progress.ts";
-import type { Role } from "./raft.ts";
+import type { RaftRole } from "./raft.ts";
 import type { ConfState } from "./snapshot.ts";
 
 const MESSAGE_NAMES: Readonly<Record<MessageType, string>> = {
@@ -35,7 +35,7 @@ const MESSAGE_NAMES: Readonly<Record<MessageType, string>> = {
   "forget-leader": "MsgForgetLeader",
 };
 
-const ROLE_NAMES: Readonly<Record<Role, string>> = {
+const ROLE_NAMES: Readonly<Record<RaftRole, string>> = {
   follower: "StateFollower",
   "pre-candidate": "StatePreCandidate",
   candidate: "StateCandidate",
@@ -67,7 +67,7 @@ export function describeMessageType(type: MessageType): string {
 }
 
 /** Returns the name that etcd's Raft uses for a role, such as `StateLeader`. */
-export function describeRole(role: Role): string {
+export function describeRole(role: RaftRole): string {
   return ROLE_NAMES[role];
 }
 

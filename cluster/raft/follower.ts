@@ -12,15 +12,15 @@ export function stepFollower(raft: Raft, message: Message): ProposalOutcome {
     case "propose":
       return stepProposal(raft, message);
     case "append":
-      hearLeader(raft, message.from);
+      recordLeaderContact(raft, message.from);
       stepAppend(raft, message);
       break;
     case "heartbeat":
-      hearLeader(raft, message.from);
+      recordLeaderContact(raft, message.from);
       stepHeartbeat(raft, message);
       break;
     case "snapshot":
-      hearLeader(raft, message.from);
+      recordLeaderContact(raft, message.from);
       stepSnapshot(raft, message);
       break;
     case "transfer-leader":
@@ -114,7 +114,7 @@ export function stepSnapshot(raft: Raft, message: Message): void {
   raft.send(response);
 }
 
-function hearLeader(raft: Raft, leaderId: number): void {
+function recordLeaderContact(raft: Raft, leaderId: number): void {
   raft.electionElapsed = 0;
   raft.leaderId = leaderId;
 }

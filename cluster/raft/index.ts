@@ -49,7 +49,7 @@ export {
 } from "./messages.ts";
 export type { RaftLogSink, RaftOptions, ReadOnlyOption } from "./options.ts";
 export type { ProgressState, ProgressStatus } from "./progress.ts";
-export type { Role } from "./raft.ts";
+export type { RaftRole } from "./raft.ts";
 export { RawNode, type StepOutcome } from "./raw-node.ts";
 export type { ReadState } from "./read-only.ts";
 export type { Ready, SoftState } from "./ready.ts";
@@ -61,5 +61,5 @@ export {
   isSameConfState,
   type Snapshot,
 } from "./snapshot.ts";
-export type { BasicStatus, Status } from "./status.ts";
-export type { InitialState, LogGap, Storage } from "./storage.ts";
+export type { BasicRaftStatus, RaftStatus } from "./status.ts";
+export type { InitialState, LogGap, RaftStorage } from "./storage.ts";

@@ -9,11 +9,11 @@ import { createMessage, type Message, NO_NODE } from "./messages.ts";
 import type { Progress } from "./progress.ts";
 import { hex, type Raft } from "./raft.ts";
 import {
-  askAgain,
   broadcastAppend,
   broadcastHeartbeat,
   maybeCommit,
   maybeSendAppend,
+  resendEmptyProbe,
   sendAppend,
 } from "./replication.ts";
 
@@ -227,8 +227,8 @@ function stepAppendRejected(raft: Raft, peer: Progress, message: Message): void 
 function stepAppendAccepted(raft: Raft, peer: Progress, index: number): void {
   // Even a repeated acknowledgement shows that a follower in the probe state can switch to
   // replication.
-  const isNews = peer.maybeUpdate(index) || (peer.match === index && peer.state === "probe");
-  if (!isNews) return;
+  const isProgress = peer.maybeUpdate(index) || (peer.match === index && peer.state === "probe");
+  if (!isProgress) return;
   if (peer.state === "probe") {
     peer.becomeReplicate();
   } else if (peer.state === "replicate") {
@@ -246,8 +246,8 @@ function stepAppendAccepted(raft: Raft, peer: Progress, index: number): void {
   const isOther = peer.id !== raft.id;
   if (maybeCommit(raft)) {
     releasePostponedReads(raft);
-    if (!commitMayWait(raft)) broadcastAppend(raft);
-  } else if (isOther && peer.canRaiseCommit(raft.log.committed) && !commitMayWait(raft)) {
+    if (!canDelayCommitBroadcast(raft)) broadcastAppend(raft);
+  } else if (isOther && peer.canRaiseCommit(raft.log.committed) && !canDelayCommitBroadcast(raft)) {
     sendAppend(raft, peer);
   }
   if (!isOther) return;
@@ -267,14 +267,14 @@ function stepAppendAccepted(raft: Raft, peer: Progress, index: number): void {
  * True if the new commit index can wait to be sent with the next entries, which a busy leader
  * appends soon. During a membership change or a leadership transfer it is sent immediately.
  */
-function commitMayWait({ isBusy, pendingConfIndex, log, transferTarget }: Raft): boolean {
+function canDelayCommitBroadcast({ isBusy, pendingConfIndex, log, transferTarget }: Raft): boolean {
   return isBusy && pendingConfIndex <= log.applied && transferTarget === NO_NODE;
 }
 
 function stepHeartbeatResponse(raft: Raft, peer: Progress, message: Message): void {
   peer.recentActive = true;
   if (raft.settings.probesOnce && peer.state === "probe" && peer.appendsPaused) {
-    askAgain(raft, peer);
+    resendEmptyProbe(raft, peer);
   } else {
     peer.appendsPaused = false;
     if (peer.match < raft.log.lastIndex() || peer.state === "probe") sendAppend(raft, peer);

@@ -3,10 +3,10 @@ import { type Entry, encodedSizeOf, NO_ENTRIES, takeWithin } from "./entry.ts";
 import { UnstableLog } from "./log-unstable.ts";
 import type { RaftLogSink } from "./options.ts";
 import type { Snapshot } from "./snapshot.ts";
-import type { LogGap, Storage } from "./storage.ts";
+import type { LogGap, RaftStorage } from "./storage.ts";
 
 export interface RaftLogOptions {
-  readonly storage: Storage;
+  readonly storage: RaftStorage;
   /** Encoded bytes that may be handed out for application and not yet be acknowledged. */
   readonly applyingBytesMax: number;
   readonly logSink: RaftLogSink | undefined;
@@ -35,7 +35,7 @@ export interface LogPosition {
  *   L3  while a snapshot waits to be installed, no entries are handed out for application
  */
 export class RaftLog {
-  readonly storage: Storage;
+  readonly storage: RaftStorage;
   readonly unstable: UnstableLog;
   committed: number;
   /** Highest index handed out for application. */

@@ -1,7 +1,7 @@
 import { assert } from "#base/assert";
 import type { Random } from "#base/random";
 import { isStorageThread } from "./messages.ts";
-import type { Storage } from "./storage.ts";
+import type { RaftStorage } from "./storage.ts";
 
 /** Receives the Raft core's log lines, one per event. A `Logger` satisfies this interface. */
 export interface RaftLogSink {
@@ -23,7 +23,7 @@ export type ReadOnlyOption = "safe" | "lease-based";
 export interface RaftOptions {
   /** Non-zero id of this replica, used by no other replica of the group, ever. */
   readonly id: number;
-  readonly storage: Storage;
+  readonly storage: RaftStorage;
   /** Source of election timeouts; one seeded generator per group keeps runs repeatable. */
   readonly random: Random;
   /** Ticks without a leader before a follower campaigns, drawn from `[n, 2n)`. */

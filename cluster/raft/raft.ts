@@ -11,7 +11,7 @@ import type { HardState } from "./snapshot.ts";
 import { ProgressTracker } from "./tracker.ts";
 
 /** A replica's role in its current term. Being a learner is part of the membership, not a role. */
-export type Role = "follower" | "pre-candidate" | "candidate" | "leader";
+export type RaftRole = "follower" | "pre-candidate" | "candidate" | "leader";
 
 /**
  * State of one replica of a group. The functions in the files of this folder work on it.
@@ -43,7 +43,7 @@ export class Raft {
   term = 0;
   /** Id voted for in `term`; 0 for none. */
   vote: number = NO_NODE;
-  role: Role = "follower";
+  role: RaftRole = "follower";
   leaderId: number = NO_NODE;
 
   /** Ticks since the last message from a leader. On a leader, ticks since the last quorum check. */

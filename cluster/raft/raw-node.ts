@@ -15,7 +15,7 @@ import {
 } from "./messages.ts";
 import { type RaftOptions, resolveOptions } from "./options.ts";
 import { isIdleLeader, restartTimers } from "./quiescence.ts";
-import { hex, Raft, type Role } from "./raft.ts";
+import { hex, Raft, type RaftRole } from "./raft.ts";
 import type { ReadState } from "./read-only.ts";
 import {
   createStorageAppend,
@@ -29,7 +29,7 @@ import {
   type StorageWrite,
 } from "./ready.ts";
 import type { ConfState, HardState } from "./snapshot.ts";
-import { type BasicStatus, basicStatusOf, type Status, statusOf } from "./status.ts";
+import { type BasicRaftStatus, basicStatusOf, type RaftStatus, statusOf } from "./status.ts";
 import { entriesApplied, step, tick } from "./step.ts";
 
 /**
@@ -52,7 +52,7 @@ export class RawNode {
   readonly #raft: Raft;
   readonly #isAsync: boolean;
   #lastLeaderId: number;
-  #lastRole: Role;
+  #lastRole: RaftRole;
   #lastTerm: number;
   #lastVote: number;
   #lastCommit: number;
@@ -97,7 +97,7 @@ export class RawNode {
     return this.#raft.term;
   }
 
-  get role(): Role {
+  get role(): RaftRole {
     return this.#raft.role;
   }
 
@@ -320,11 +320,11 @@ export class RawNode {
     step(this.#raft, message);
   }
 
-  basicStatus(): BasicStatus {
+  basicStatus(): BasicRaftStatus {
     return basicStatusOf(this.#raft);
   }
 
-  status(): Status {
+  status(): RaftStatus {
     return statusOf(this.#raft);
   }
 

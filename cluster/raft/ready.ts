@@ -6,7 +6,7 @@ import {
   type Message,
   type MessageDraft,
 } from "./messages.ts";
-import type { Raft, Role } from "./raft.ts";
+import type { Raft, RaftRole } from "./raft.ts";
 import type { ReadState } from "./read-only.ts";
 import type { HardState, Snapshot } from "./snapshot.ts";
 
@@ -14,7 +14,7 @@ import type { HardState, Snapshot } from "./snapshot.ts";
 export interface SoftState {
   /** The current leader's id, or 0 if no leader is known. */
   readonly leaderId: number;
-  readonly role: Role;
+  readonly role: RaftRole;
 }
 
 /**

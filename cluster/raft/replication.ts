@@ -35,7 +35,7 @@ export function maybeSendAppend(raft: Raft, peer: Progress, sendIfEmpty: boolean
  * still be in transit or being written, so they are resent only if the response shows that they
  * were lost.
  */
-export function askAgain(raft: Raft, peer: Progress): void {
+export function resendEmptyProbe(raft: Raft, peer: Progress): void {
   const previousTerm = raft.log.term(peer.next - 1);
   if (typeof previousTerm === "number" && !peer.needsSnapshot) {
     sendEntries(raft, peer, NO_ENTRIES, previousTerm);

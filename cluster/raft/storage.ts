@@ -20,7 +20,7 @@ export interface InitialState {
  * An implementation that fails for another reason, such as a lost disk, throws, and the replica
  * must then be stopped.
  */
-export interface Storage {
+export interface RaftStorage {
   /** Read once, when the replica is created. */
   initialState(): InitialState;
   /**

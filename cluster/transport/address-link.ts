@@ -1,11 +1,11 @@
 import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
 import { CallClient } from "./call-client.ts";
-import { dial, type NodeStream, toLink } from "./grpc.ts";
+import { dial, type NodeStream, normalizeAddress } from "./grpc.ts";
 import { createHello, findMismatch, type Hello } from "./hello.ts";
 import type { LinkEnvironment } from "./link-environment.ts";
 import type { NodeCallOptions } from "./node-calls.ts";
-import { unreachable } from "./peer-dialer.ts";
+import { unreachableError } from "./peer-dialer.ts";
 
 /** Time after which an unused connection by address is closed. */
 const IDLE_MS = 5000;
@@ -26,7 +26,7 @@ export class AddressLinks {
     payload: Uint8Array,
     options: NodeCallOptions,
   ): Promise<Uint8Array> {
-    const target = toLink(address);
+    const target = normalizeAddress(address);
     let link = this.#links.get(target);
     if (link === undefined) {
       if (this.#links.size >= LINKS_MAX) {
@@ -83,7 +83,9 @@ class AddressLink {
   #connect(): void {
     const { scheduler, settings } = this.#environment;
     this.#timer = scheduler.after(settings.connectMs, () => {
-      this.end(() => unreachable(this.#address, `no greeting within ${settings.connectMs} ms`));
+      this.end(() =>
+        unreachableError(this.#address, `no greeting within ${settings.connectMs} ms`),
+      );
     });
     this.#environment.grpc().then(
       (grpc) => {
@@ -99,7 +101,7 @@ class AddressLink {
           },
         );
       },
-      (cause: unknown) => this.end(() => unreachable(this.#address, String(cause))),
+      (cause: unknown) => this.end(() => unreachableError(this.#address, String(cause))),
     );
   }
 
@@ -125,7 +127,7 @@ class AddressLink {
     if (this.#isEnded || this.#calls.pendingCount > 0) return;
     this.#timer?.cancel();
     this.#timer = this.#environment.scheduler.after(IDLE_MS, () => {
-      if (this.#calls.pendingCount === 0) this.end(() => unreachable(this.#address, "unused"));
+      if (this.#calls.pendingCount === 0) this.end(() => unreachableError(this.#address, "unused"));
     });
   }
 }

@@ -48,7 +48,7 @@ export class CallClient {
   call(service: string, payload: Uint8Array, options: NodeCallOptions): Promise<Uint8Array> {
     const { node, limits } = this.#options;
     const isFull =
-      !this.#queue.hasRoomFor(payload.length, limits.callQueueBytesMax) ||
+      !this.#queue.hasCapacityFor(payload.length, limits.callQueueBytesMax) ||
       this.#pending.count >= limits.pendingCallsMax;
     if (isFull || payload.length > CALL_BYTES_MAX) {
       const text = isFull

@@ -18,7 +18,7 @@ export interface CallServerOptions {
 }
 
 /** A response that waits for capacity on the stream. */
-interface WaitingAnswer {
+interface WaitingResponse {
   readonly payload: Uint8Array;
   /** Called when the response is sent or dropped. */
   readonly release: (() => void) | undefined;
@@ -48,7 +48,7 @@ export class CallServer {
   readonly #queue: FrameQueue;
   readonly #calls = new ChurningMap<number, ServedCall>();
   /** Responses that wait for capacity, by call id, oldest first. */
-  readonly #waiting = new Map<number, WaitingAnswer>();
+  readonly #waiting = new Map<number, WaitingResponse>();
   #waitingBytes = 0;
   #isClosed = false;
 
@@ -128,7 +128,7 @@ export class CallServer {
     const { length } = payload;
     if (length > CALL_BYTES_MAX) {
       this.#fail(id, new Error(`The answer has ${length} bytes, more than ${CALL_BYTES_MAX}`));
-    } else if (this.#hasRoomFor(length)) {
+    } else if (this.#hasCapacityFor(length)) {
       this.#send(id, payload);
     } else {
       this.#waiting.set(id, { payload, release: call.hold(length) });
@@ -136,17 +136,17 @@ export class CallServer {
     }
   }
 
-  #hasRoomFor(bytes: number): boolean {
+  #hasCapacityFor(bytes: number): boolean {
     const { callQueueBytesMax } = this.#options.limits;
-    if (bytes < LARGE_BYTES) return this.#queue.hasRoomFor(bytes, 2 * callQueueBytesMax);
-    return this.#waiting.size === 0 && this.#queue.hasRoomFor(bytes, callQueueBytesMax);
+    if (bytes < LARGE_BYTES) return this.#queue.hasCapacityFor(bytes, 2 * callQueueBytesMax);
+    return this.#waiting.size === 0 && this.#queue.hasCapacityFor(bytes, callQueueBytesMax);
   }
 
   /** Sends waiting responses, oldest first, while the queue has capacity. */
   #sendWaiting(): void {
     const { callQueueBytesMax } = this.#options.limits;
     for (const [id, { payload }] of this.#waiting) {
-      if (!this.#queue.hasRoomFor(payload.length, callQueueBytesMax)) return;
+      if (!this.#queue.hasCapacityFor(payload.length, callQueueBytesMax)) return;
       this.#takeWaiting(id);
       this.#send(id, payload);
     }

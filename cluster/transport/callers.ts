@@ -1,14 +1,14 @@
 import type { Duplex } from "node:stream";
 
 import { ClusterError } from "#base/cluster-error";
-import type { Callers } from "#base/service-table";
+import type { AllowedCallers } from "#base/service-table";
 import { isMember, type NodeIdentity } from "./hello.ts";
 
 /** The sender of an incoming call. */
 export interface Caller {
   /** The caller's node id. It is 0 for tools, and for nodes that have no id yet. */
   readonly nodeId: number;
-  readonly kind: Callers;
+  readonly kind: AllowedCallers;
   /**
    * The caller's socket. Absent if the transport has no sockets, and for calls from this node
    * itself.
@@ -17,13 +17,13 @@ export interface Caller {
 }
 
 /** For each access level of a service, the kinds of caller that may use it. */
-const ADMITTED: Readonly<Record<Callers, readonly Callers[]>> = {
+const ADMITTED: Readonly<Record<AllowedCallers, readonly AllowedCallers[]>> = {
   members: ["members"],
   joining: ["members", "joining"],
   tools: ["members", "joining", "tools"],
 };
 
-const NAMES: Readonly<Record<Callers, string>> = {
+const NAMES: Readonly<Record<AllowedCallers, string>> = {
   members: "a member of this cluster",
   joining: "a node that joins",
   tools: "a tool",
@@ -37,8 +37,8 @@ export function callerOf(identity: NodeIdentity): Caller {
 }
 
 /** Returns the error if the caller may not call the service, or `undefined` if it may. */
-export function refusalOf(
-  service: { readonly name: string; readonly callers: Callers },
+export function refusalOfCaller(
+  service: { readonly name: string; readonly callers: AllowedCallers },
   caller: Caller,
 ): ClusterError | undefined {
   const admitted = ADMITTED[service.callers];

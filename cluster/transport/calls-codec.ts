@@ -122,20 +122,20 @@ export function decodeError(source: Uint8Array): Error {
 }
 
 function toWireError(error: unknown): WireError {
-  const facts = (error ?? {}) as { code?: unknown; message?: unknown; details?: unknown };
-  const text = typeof facts.message === "string" ? facts.message : String(error);
+  const fields = (error ?? {}) as { code?: unknown; message?: unknown; details?: unknown };
+  const text = typeof fields.message === "string" ? fields.message : String(error);
   return {
-    code: typeof facts.code === "string" ? facts.code : "INTERNAL",
+    code: typeof fields.code === "string" ? fields.code : "INTERNAL",
     message: text.slice(0, MESSAGE_CHARACTERS_MAX),
-    details: typeof facts.details === "object" ? stringify(facts.details) : "",
+    details: typeof fields.details === "object" ? stringify(fields.details) : "",
   };
 }
 
 function fromWireError({ code, message: text, details }: WireError): Error {
-  const facts = parseDetails(details);
+  const parsedDetails = parseDetails(details);
   return CLUSTER_CODES.has(code)
-    ? new ClusterError(code as ClusterErrorCode, text, { details: facts })
-    : new RemoteCallError(code, text, facts);
+    ? new ClusterError(code as ClusterErrorCode, text, { details: parsedDetails })
+    : new RemoteCallError(code, text, parsedDetails);
 }
 
 function parseDetails(details: string): Readonly<Record<string, unknown>> {

@@ -1,5 +1,5 @@
 /** A node, as `chooseContacts` sees it. */
-export interface Contact {
+export interface PeerContact {
   readonly nodeId: number;
   /** The name of the node's machine, or `undefined` if the node is alone on its machine. */
   readonly machine: string | undefined;
@@ -7,7 +7,7 @@ export interface Contact {
 }
 
 /** The peers that a node stays connected to and monitors even without traffic. */
-export interface Contacts {
+export interface PeerContacts {
   /** Nodes to which a connection is kept open. */
   readonly linked: ReadonlySet<number>;
   /** The subset of `linked` that is pinged regularly, so that a failure is detected quickly. */
@@ -25,36 +25,39 @@ export interface Contacts {
  * @param closeNodes nodes that share Raft groups with this node; `undefined` while it starts
  */
 export function chooseContacts(
-  own: Contact,
-  peers: readonly Contact[],
+  own: PeerContact,
+  peers: readonly PeerContact[],
   closeNodes: ReadonlySet<number> | undefined,
-): Contacts {
-  const speakers = new Map<string | number, Contact>();
+): PeerContacts {
+  const representatives = new Map<string | number, PeerContact>();
   for (const node of [own, ...peers].sort((left, right) => left.nodeId - right.nodeId)) {
-    const speaker = speakers.get(machineOf(node));
-    if (speaker === undefined || (speaker.isDown && !node.isDown)) {
-      speakers.set(machineOf(node), node);
+    const representative = representatives.get(machineOf(node));
+    if (representative === undefined || (representative.isDown && !node.isDown)) {
+      representatives.set(machineOf(node), node);
     }
   }
-  const speakerOf = (node: Contact): number => speakers.get(machineOf(node))?.nodeId ?? node.nodeId;
-  const home = machineOf(own);
-  const isSpeaker = speakerOf(own) === own.nodeId;
-  const neighbours = peers.filter((peer) => machineOf(peer) === home);
-  const spoken = isSpeaker
-    ? peers.filter((peer) => machineOf(peer) === home || speakerOf(peer) === peer.nodeId)
-    : peers.filter((peer) => speakerOf(own) === peer.nodeId);
-  const regulars = spoken.map(({ nodeId }) => nodeId);
+  const representativeOf = (node: PeerContact): number =>
+    representatives.get(machineOf(node))?.nodeId ?? node.nodeId;
+  const ownMachine = machineOf(own);
+  const isRepresentative = representativeOf(own) === own.nodeId;
+  const neighbours = peers.filter((peer) => machineOf(peer) === ownMachine);
+  const regularPeers = isRepresentative
+    ? peers.filter(
+        (peer) => machineOf(peer) === ownMachine || representativeOf(peer) === peer.nodeId,
+      )
+    : peers.filter((peer) => representativeOf(own) === peer.nodeId);
+  const regulars = regularPeers.map(({ nodeId }) => nodeId);
   const linked = new Set([...regulars, ...(closeNodes ?? [])]);
   if (closeNodes === undefined) return { linked, watched: linked };
-  if (speakers.size === 1) return { linked, watched: closeNodes };
-  if (!isSpeaker || neighbours.length > 0) return { linked, watched: new Set(regulars) };
+  if (representatives.size === 1) return { linked, watched: closeNodes };
+  if (!isRepresentative || neighbours.length > 0) return { linked, watched: new Set(regulars) };
   // A node that is alone on its machine represents no other node, so it watches only the
   // representatives of the nodes that it shares groups with.
   const close = peers.filter(({ nodeId }) => closeNodes.has(nodeId));
-  return { linked, watched: new Set(close.map(speakerOf)) };
+  return { linked, watched: new Set(close.map(representativeOf)) };
 }
 
 /** Returns the key that groups nodes by machine: the machine's name, or else the node id. */
-export function machineOf({ machine, nodeId }: Pick<Contact, "machine" | "nodeId">) {
+export function machineOf({ machine, nodeId }: Pick<PeerContact, "machine" | "nodeId">) {
   return machine ?? nodeId;
 }

@@ -3,9 +3,9 @@
  */
 const ECHO_FACTOR = 2;
 /** The maximum factor by which the silence timeout is extended. */
-const PATIENCE_MAX = 8;
+const TIMEOUT_FACTOR_MAX = 8;
 /** The minimum timeout factor while a delay is expected. */
-const DELAYED_PATIENCE = 3;
+const DELAYED_TIMEOUT_FACTOR = 3;
 /** The timeout factor is halved after this long without a false alarm. */
 const CALM_MS = 60_000;
 /**
@@ -27,8 +27,8 @@ export class FailureDetector {
   readonly #silenceMs: number;
   #heardAtMs = 0;
   #echoedAtMs = 0;
-  #patience = 1;
-  #mistakenAtMs = 0;
+  #timeoutFactor = 1;
+  #falseAlarmAtMs = 0;
   #lenientUntilMs = 0;
   #delayedUntilMs = 0;
 
@@ -72,27 +72,27 @@ export class FailureDetector {
   }
 
   /** Discounts a period in which this node itself was not running. */
-  excuse(pauseMs: number): void {
+  discountPause(pauseMs: number): void {
     this.#heardAtMs += pauseMs;
     this.#echoedAtMs += pauseMs;
   }
 
   /** Doubles the timeout, after a peer that was declared silent turned out to be only slow. */
-  regret(nowMs: number): void {
-    this.#patience = Math.min(this.#patience * 2, PATIENCE_MAX);
-    this.#mistakenAtMs = nowMs;
+  noteFalseAlarm(nowMs: number): void {
+    this.#timeoutFactor = Math.min(this.#timeoutFactor * 2, TIMEOUT_FACTOR_MAX);
+    this.#falseAlarmAtMs = nowMs;
   }
 
   /** The time after which the peer counts as silent, unless more messages arrive. */
-  get patienceEndsAtMs(): number {
+  get deadlineMs(): number {
     const isLenient = this.#heardAtMs < this.#lenientUntilMs;
-    const least = this.#heardAtMs < this.#delayedUntilMs ? DELAYED_PATIENCE : 1;
-    return this.#endAtMs(isLenient ? PATIENCE_MAX : Math.max(this.#patience, least));
+    const least = this.#heardAtMs < this.#delayedUntilMs ? DELAYED_TIMEOUT_FACTOR : 1;
+    return this.#endAtMs(isLenient ? TIMEOUT_FACTOR_MAX : Math.max(this.#timeoutFactor, least));
   }
 
   /** The time after which the peer is suspected, unless more messages arrive. */
-  get doubtBeginsAtMs(): number {
-    return this.#endAtMs(this.#patience * DOUBT_SHARE);
+  get suspectedAtMs(): number {
+    return this.#endAtMs(this.#timeoutFactor * DOUBT_SHARE);
   }
 
   /**
@@ -105,15 +105,15 @@ export class FailureDetector {
 
   /** True when one direction has been silent for too long. */
   isSilent(nowMs: number): boolean {
-    if (this.#patience > 1 && nowMs - this.#mistakenAtMs > CALM_MS) {
-      this.#patience /= 2;
-      this.#mistakenAtMs = nowMs;
+    if (this.#timeoutFactor > 1 && nowMs - this.#falseAlarmAtMs > CALM_MS) {
+      this.#timeoutFactor /= 2;
+      this.#falseAlarmAtMs = nowMs;
     }
-    return nowMs > this.patienceEndsAtMs;
+    return nowMs > this.deadlineMs;
   }
 
-  #endAtMs(patience: number): number {
-    const silenceMs = this.#silenceMs * patience;
+  #endAtMs(factor: number): number {
+    const silenceMs = this.#silenceMs * factor;
     return Math.min(this.#heardAtMs + silenceMs, this.#echoedAtMs + silenceMs * ECHO_FACTOR);
   }
 }

@@ -83,7 +83,7 @@ export class FrameQueue {
   /**
    * True if this many more bytes fit within `bytesMax`. An empty queue accepts a frame of any size.
    */
-  hasRoomFor(bytes: number, bytesMax: number): boolean {
+  hasCapacityFor(bytes: number, bytesMax: number): boolean {
     return this.queuedBytes === 0 || this.queuedBytes + bytes <= bytesMax;
   }
 

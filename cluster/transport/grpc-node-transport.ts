@@ -4,7 +4,7 @@ import { assert } from "#base/assert";
 import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
 import { msToNextSecond } from "#base/next-second";
-import { OccasionalLog } from "#base/occasional-log";
+import { ThrottledLog } from "#base/occasional-log";
 import type { ServiceName } from "#base/service-table";
 import type { Message } from "#raft";
 import { AddressLinks } from "./address-link.ts";
@@ -18,13 +18,13 @@ import type { NodeCallHandler, NodeCallOptions } from "./node-calls.ts";
 import type { PeerAddress, PeerChange, PeerStatus } from "./node-peers.ts";
 import type { NodeTransport, NodeTransportOptions } from "./node-transport.ts";
 import { Peer } from "./peer.ts";
-import { unreachable } from "./peer-dialer.ts";
-import type { PeerNews } from "./peer-news.ts";
+import { unreachableError } from "./peer-dialer.ts";
+import type { PeerFailureReport } from "./peer-news.ts";
 import { PendingCalls } from "./pending-calls.ts";
 import type { RaftMessageHandler } from "./raft-transport.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import type { SnapshotHandler, SnapshotTarget } from "./snapshot-transport.ts";
-import type { ToolWitness } from "./tool-witness.ts";
+import type { ToolCallAuditor } from "./tool-witness.ts";
 
 /** A tick that is late by more than this means that this node itself was paused. */
 const LATE_MS = 100;
@@ -32,7 +32,7 @@ const LATE_MS = 100;
  * A pause longer than this is logged as a warning, because peers have declared this node down by
  * then, or are about to.
  */
-const TOLD_MS = 1_000;
+const PAUSE_WARNING_MS = 1_000;
 /**
  * From this busy share on, a node may soon offload calls, so it needs the busy shares of its peers.
  */
@@ -87,14 +87,14 @@ export class GrpcNodeTransport implements NodeTransport {
       security,
       machine,
       settings: { ...DEFAULT_SETTINGS, ...options.settings },
-      warnings: new OccasionalLog(clock, logger),
+      warnings: new ThrottledLog(clock, logger),
       busyShare: () => options.busyShare?.() ?? 0,
       identity: () => this.#identity,
       grpc: () => this.#loadGrpc(),
       deliver: (group, message, fromNode) => this.#raftHandler?.(group, message, fromNode),
       peerChanged: (change) => this.#peerChanged(change),
       hurryTick: () => this.#hurryTick(),
-      spread: (news) => this.#spread(news),
+      spread: (report) => this.#gossip(report),
       refused: (error, address) => this.#refused(error, address),
     };
     this.#localCalls = new PendingCalls(scheduler, (id) => {
@@ -118,12 +118,12 @@ export class GrpcNodeTransport implements NodeTransport {
   identify(identity: NodeIdentity): void {
     this.#identity = identity;
     const { nodeId } = identity;
-    this.#peers.get(nodeId)?.close(() => unreachable(`node ${nodeId}`, "it is this node"));
+    this.#peers.get(nodeId)?.close(() => unreachableError(`node ${nodeId}`, "it is this node"));
     this.#peers.delete(nodeId);
     for (const peer of this.#peers.values()) peer.reconnect();
   }
 
-  watchTools(witness: ToolWitness): void {
+  watchTools(witness: ToolCallAuditor): void {
     this.#services.witness = witness;
   }
 
@@ -153,7 +153,7 @@ export class GrpcNodeTransport implements NodeTransport {
     this.#removed.add(nodeId);
     const peer = this.#peers.get(nodeId);
     this.#peers.delete(nodeId);
-    peer?.close(() => unreachable(`node ${nodeId}`, "it was removed"));
+    peer?.close(() => unreachableError(`node ${nodeId}`, "it was removed"));
   }
 
   isAlive(nodeId: number): boolean {
@@ -197,7 +197,7 @@ export class GrpcNodeTransport implements NodeTransport {
     if (nodeId === this.#identity.nodeId) return this.#callSelf(service, payload, options);
     const peer = this.#peers.get(nodeId);
     if (peer !== undefined) return peer.call(service, payload, options);
-    return Promise.reject(unreachable(`node ${nodeId}`, "it is not a peer"));
+    return Promise.reject(unreachableError(`node ${nodeId}`, "it is not a peer"));
   }
 
   callAddress(
@@ -218,7 +218,7 @@ export class GrpcNodeTransport implements NodeTransport {
       if (this.#isClosed) throw closed();
       const { nodeId } = target;
       const peer = this.#peers.get(nodeId);
-      if (!peer?.isAlive) throw unreachable(`node ${nodeId}`, "it is down");
+      if (!peer?.isAlive) throw unreachableError(`node ${nodeId}`, "it is down");
       sending.sender = new SnapshotSender(this.#environment, { ...target, address: peer.address });
       await sending.sender.run(chunks);
     } finally {
@@ -328,7 +328,8 @@ export class GrpcNodeTransport implements NodeTransport {
   #tick(): void {
     const { busyShare, clock } = this.#environment;
     const lateMs = Math.round(clock.monotonicMs() - this.#tickDueMs);
-    if (lateMs > TOLD_MS) this.#options.logger.warn("This node did not run", { forMs: lateMs });
+    if (lateMs > PAUSE_WARNING_MS)
+      this.#options.logger.warn("This node did not run", { forMs: lateMs });
     const pauseMs = lateMs > LATE_MS ? lateMs : 0;
     const peers = [...this.#peers.values()];
     const nowMs = clock.monotonicMs();
@@ -376,12 +377,13 @@ export class GrpcNodeTransport implements NodeTransport {
     if (!this.#isClosed) this.#options.logger.info(text, { nodeId, cause, generation });
     if (!isAlive) {
       for (const { target, sender } of this.#sending) {
-        if (target.nodeId === nodeId) sender?.abort(unreachable(`node ${nodeId}`, "it is down"));
+        if (target.nodeId === nodeId)
+          sender?.abort(unreachableError(`node ${nodeId}`, "it is down"));
       }
     }
     for (const listener of [...this.#listeners]) listener(change);
     if (this.#isClosed || (cause !== "silent" && cause !== "refused")) return;
-    this.#spread({ nodeId, kind: "lost", isOwn: true });
+    this.#gossip({ nodeId, kind: "lost", isOwn: true });
     // The lost node's machine may have a new representative, so reassign the contacts soon.
     this.#hurryTick();
   }
@@ -390,14 +392,14 @@ export class GrpcNodeTransport implements NodeTransport {
    * Gossips a suspicion about a node to the peers that would miss it, because they ping that node
    * rarely or are not connected to it.
    */
-  #spread(news: PeerNews): void {
-    const { nodeId, kind } = news;
+  #gossip(report: PeerFailureReport): void {
+    const { nodeId, kind } = report;
     const subject = this.#peers.get(nodeId);
-    if (!subject?.isNews(kind)) return;
+    if (!subject?.isGossipDue(kind)) return;
     for (const peer of this.#peers.values()) {
       // If one node of a machine is silent, the machine's other nodes may be down too.
       if (kind === "silent" && machineOf(peer) === machineOf(subject)) peer.check();
-      if (peer !== subject) peer.tell(news);
+      if (peer !== subject) peer.tell(report);
     }
     if (kind === "lost") subject.doubt();
   }

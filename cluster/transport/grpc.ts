@@ -66,7 +66,7 @@ export interface ServedStream extends NodeStream {
 }
 
 /** Handles the streams and provisioning calls that a node receives. */
-export interface Inbound {
+export interface InboundHandler {
   take(purpose: LinkPurpose, stream: IncomingStream): void;
   /**
    * Handles Restate's `ProvisionCluster` call.
@@ -139,13 +139,13 @@ export function dial(grpc: Grpc, options: DialOptions, events: DialedStreamEvent
 }
 
 /** `host:port` of an address, which may be given as a URL. */
-export function toTarget(address: string): string {
+export function toHostPort(address: string): string {
   return address.replace(/^https?:\/\//, "").replace(/\/+$/, "");
 }
 
 /** Normalizes an address to `host:port`, keeping an `https://` prefix, which selects TLS. */
-export function toLink(address: string): string {
-  return address.startsWith("https://") ? `https://${toTarget(address)}` : toTarget(address);
+export function normalizeAddress(address: string): string {
+  return address.startsWith("https://") ? `https://${toHostPort(address)}` : toHostPort(address);
 }
 
 /** True if the error says that no process listens at the address. */
@@ -168,7 +168,7 @@ class DialedStream implements NodeStream {
       this.#socket = socket;
       if (this.#isEnded) socket.destroy();
     });
-    this.#client = new grpc.Client(toTarget(address), credentials, DIAL_OPTIONS);
+    this.#client = new grpc.Client(toHostPort(address), credentials, DIAL_OPTIONS);
     const metadata = new grpc.Metadata();
     metadata.set(HELLO_KEY, asBuffer(encodeHello(hello)));
     this.#stream = this.#client.makeBidiStreamRequest(PATHS[purpose], asBuffer, same, metadata);
@@ -231,11 +231,11 @@ export class GrpcAcceptor {
   readonly #injector: ReturnType<GrpcLibrary.Server["createConnectionInjector"]>;
   readonly #sockets = new Map<string, Duplex>();
 
-  constructor(grpc: Grpc, inbound: Inbound) {
+  constructor(grpc: Grpc, inbound: InboundHandler) {
     this.#grpc = grpc;
     this.#server = new grpc.Server(COMMON_OPTIONS);
     widenWindows(this.#server);
-    unpackNothing(this.#server);
+    disableDecompression(this.#server);
     for (const purpose of Object.keys(PATHS) as LinkPurpose[]) {
       this.#server.register(
         PATHS[purpose],
@@ -268,7 +268,7 @@ export class GrpcAcceptor {
     this.#server.forceShutdown();
   }
 
-  #provision(call: ServerCall, inbound: Inbound): void {
+  #provision(call: ServerCall, inbound: InboundHandler): void {
     const read = () =>
       new Promise<Uint8Array>((resolve, reject) => {
         const miss = () => reject(new ClusterError("INVALID_REQUEST", "The call has no request"));
@@ -354,7 +354,7 @@ function widenWindows(server: GrpcLibrary.Server): void {
  * messages, and grpc-js would inflate a few kilobytes from another client up to the maximum message
  * size.
  */
-function unpackNothing(server: GrpcLibrary.Server): void {
+function disableDecompression(server: GrpcLibrary.Server): void {
   const internals = server as unknown as ServerInternals;
   const create = internals.createHttp2Server.bind(server);
   internals.createHttp2Server = (credentials) =>

@@ -5,7 +5,7 @@ import type { Operation } from "#base/operation";
 import { STREAMS } from "#base/service-table";
 import { CallServer } from "./call-server.ts";
 import { callerOf } from "./callers.ts";
-import type { Inbound, IncomingStream, ServedStream } from "./grpc.ts";
+import type { InboundHandler, IncomingStream, ServedStream } from "./grpc.ts";
 import {
   createHello,
   findMismatch,
@@ -15,7 +15,7 @@ import {
 } from "./hello.ts";
 import type { LinkEnvironment } from "./link-environment.ts";
 import type { LocalServices } from "./local-services.ts";
-import { answerProvision } from "./node-control.ts";
+import { handleProvisionCluster } from "./node-control.ts";
 import type { Peer, PeerInbound } from "./peer.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import type { SnapshotHandler } from "./snapshot-transport.ts";
@@ -48,7 +48,7 @@ const OPERATIONS: Readonly<Record<LinkPurpose, Operation>> = {
  * Checks the greetings of incoming streams, and routes their messages to the peer, the call server
  * or the snapshot receiver.
  */
-export class InboundStreams implements Inbound {
+export class InboundStreams implements InboundHandler {
   readonly #options: InboundOptions;
   readonly #snapshots = new Semaphore(INCOMING_SNAPSHOTS_MAX);
 
@@ -116,7 +116,7 @@ export class InboundStreams implements Inbound {
       throw new ClusterError("CALLER_REFUSED", text);
     }
     const caller = { nodeId: 0, kind: "tools", connection } as const;
-    return answerProvision(await read(), (payload) =>
+    return handleProvisionCluster(await read(), (payload) =>
       services.run({ service: "cluster.provision", caller }, payload, { onAbandoned() {} }),
     );
   }

@@ -7,7 +7,7 @@
  */
 export { GrpcNodeTransport } from "./grpc-node-transport.ts";
 export type { NodeIdentity } from "./hello.ts";
-export type { LinkSecurity, Trust } from "./link-security.ts";
+export type { ConnectionTrust, LinkSecurity } from "./link-security.ts";
 export {
   type AddressCalls,
   type IncomingCall,
@@ -37,4 +37,4 @@ export type {
   SnapshotTarget,
   SnapshotTransport,
 } from "./snapshot-transport.ts";
-export type { ToolCall, ToolWitness } from "./tool-witness.ts";
+export type { ToolCall, ToolCallAuditor } from "./tool-witness.ts";

@@ -1,11 +1,11 @@
 import type { ClusterError } from "#base/cluster-error";
-import type { OccasionalLog } from "#base/occasional-log";
+import type { ThrottledLog } from "#base/occasional-log";
 import type { Message } from "#raft";
 import type { Grpc } from "./grpc.ts";
 import type { NodeIdentity } from "./hello.ts";
 import type { PeerChange } from "./node-peers.ts";
 import type { NodeTransportOptions, NodeTransportSettings } from "./node-transport.ts";
-import type { PeerNews } from "./peer-news.ts";
+import type { PeerFailureReport } from "./peer-news.ts";
 
 /** The dependencies and callbacks that all connections of a node share. */
 export interface LinkEnvironment
@@ -14,7 +14,7 @@ export interface LinkEnvironment
     "clock" | "scheduler" | "defer" | "random" | "logger" | "security" | "machine"
   > {
   readonly settings: NodeTransportSettings;
-  readonly warnings: OccasionalLog;
+  readonly warnings: ThrottledLog;
   /** Returns the fraction of time in which this node is busy. */
   busyShare(): number;
   /** Returns this node's current identity. */
@@ -25,7 +25,7 @@ export interface LinkEnvironment
   /** Moves the next tick forward to the regular ping interval, because a peer needs pings again. */
   hurryTick(): void;
   /** Gossips that a node is silent or down, whether this node or a peer has noticed it. */
-  spread(news: PeerNews): void;
+  spread(report: PeerFailureReport): void;
   /** Called when another node refuses a connection from this node. */
   refused(error: ClusterError, address: string): void;
 }

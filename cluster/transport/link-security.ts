@@ -6,7 +6,7 @@ import type { Operation } from "#base/operation";
  * The trust that a connection has earned: as a node, as an operator's tool, or none. A refusal
  * completes the sentence "Node … refuses this caller: …".
  */
-export type Trust = "node" | "tool" | { readonly refusal: string };
+export type ConnectionTrust = "node" | "tool" | { readonly refusal: string };
 
 /** Encrypts connections between nodes, and authenticates and authorizes callers. */
 export interface LinkSecurity {
@@ -16,7 +16,7 @@ export interface LinkSecurity {
    */
   protect(address: string): ((socket: Socket) => Promise<Socket>) | undefined;
   /** Classifies the caller of an incoming connection by its certificate. */
-  trust(connection: Duplex | undefined): Trust;
+  trust(connection: Duplex | undefined): ConnectionTrust;
   /**
    * Returns the reason why the roles in a connection's certificate deny an operation, or
    * `undefined` if they allow it.

@@ -1,14 +1,14 @@
 import { assert, assertPresent } from "#base/assert";
 import { ClusterError } from "#base/cluster-error";
-import { SERVICES, type Service, type ServiceName } from "#base/service-table";
-import { type Caller, refusalOf } from "./callers.ts";
+import { type NodeService, SERVICES, type ServiceName } from "#base/service-table";
+import { type Caller, refusalOfCaller } from "./callers.ts";
 import type { LinkSecurity } from "./link-security.ts";
 import type { IncomingCall, NodeCallHandler } from "./node-calls.ts";
 import { readToolRequest } from "./tool-request.ts";
-import type { ToolWitness } from "./tool-witness.ts";
+import type { ToolCallAuditor } from "./tool-witness.ts";
 
 interface Registered {
-  readonly service: Service;
+  readonly service: NodeService;
   readonly handler: NodeCallHandler;
 }
 
@@ -19,7 +19,7 @@ interface Registered {
 export class LocalServices {
   readonly #registered = new Map<string, Registered>();
   /** Observes the requests of tools, for the audit log. */
-  witness: ToolWitness | undefined;
+  witness: ToolCallAuditor | undefined;
   readonly #security: Pick<LinkSecurity, "refusalOf"> | undefined;
 
   /**
@@ -54,7 +54,8 @@ export class LocalServices {
     }
     const { service: operation, handler } = registered;
     const { connection } = caller;
-    const refusal = refusalOf(operation, caller) ?? this.#checkRole(operation, caller, payload);
+    const refusal =
+      refusalOfCaller(operation, caller) ?? this.#checkRole(operation, caller, payload);
     if (refusal !== undefined) {
       this.witness?.refused({ operation, connection });
       throw refusal;
@@ -68,7 +69,11 @@ export class LocalServices {
     return this.witness.carryOut({ operation, connection, request }, run);
   }
 
-  #checkRole(operation: Service, caller: Caller, payload: Uint8Array): ClusterError | undefined {
+  #checkRole(
+    operation: NodeService,
+    caller: Caller,
+    payload: Uint8Array,
+  ): ClusterError | undefined {
     if (caller.kind === "members") return undefined;
     const reason = this.#security?.refusalOf(operation, caller.connection);
     if (reason === undefined) return undefined;

@@ -5,9 +5,9 @@
 import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import {
-  type Copies,
   formatReplication,
   REPLICATION_FORMS,
+  type ReplicationCopies,
   readReplication,
 } from "#base/replication-text";
 import { REQUEST_BYTES_MAX } from "#base/tool-requests";
@@ -78,12 +78,12 @@ const responseCodec = message({
  * @param provision calls the service `cluster.provision` on behalf of the caller
  * @throws ClusterError `INVALID_REQUEST`, or the service's error
  */
-export async function answerProvision(
+export async function handleProvisionCluster(
   body: Uint8Array,
   provision: (payload: Uint8Array) => Promise<Uint8Array>,
 ): Promise<Uint8Array> {
   const ask = async (request: object) =>
-    decodeJson<{ settings: Copies & { partitionCount: number } }>(
+    decodeJson<{ settings: ReplicationCopies & { partitionCount: number } }>(
       await provision(encodeJson(request)),
     ).settings;
   const { isDryRun, partitionCount, ...request } = readRequest(body);
@@ -129,7 +129,7 @@ function readRequest(body: Uint8Array): Request {
   return request;
 }
 
-function copiesOf(replication: Replication | undefined): Copies | undefined {
+function copiesOf(replication: Replication | undefined): ReplicationCopies | undefined {
   if (replication === undefined) return undefined;
   const copies = readReplication(replication.text);
   if (copies === undefined) throw invalid(`A replication must be ${REPLICATION_FORMS}`);

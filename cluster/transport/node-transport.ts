@@ -10,7 +10,7 @@ import type { AddressCalls, NodeCalls } from "./node-calls.ts";
 import type { NodePeers } from "./node-peers.ts";
 import type { RaftTransport } from "./raft-transport.ts";
 import type { SnapshotTransport } from "./snapshot-transport.ts";
-import type { ToolWitness } from "./tool-witness.ts";
+import type { ToolCallAuditor } from "./tool-witness.ts";
 
 /** Timeouts and limits of the connections between nodes. */
 export interface NodeTransportSettings {
@@ -100,7 +100,7 @@ export interface NodeTransport
    * Sets the witness that audits the requests of tools. Absent in transports that tools cannot
    * reach.
    */
-  watchTools?(witness: ToolWitness): void;
+  watchTools?(witness: ToolCallAuditor): void;
   /** Ends all connections; pending calls fail with `CLUSTER_CLOSED`. */
   close(): Promise<void>;
 }

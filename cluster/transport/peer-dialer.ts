@@ -1,6 +1,6 @@
 import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
-import { dial, type Grpc, type NodeStream, toLink } from "./grpc.ts";
+import { dial, type Grpc, type NodeStream, normalizeAddress } from "./grpc.ts";
 import { createHello, findMismatch, type Hello, type LinkPurpose } from "./hello.ts";
 import type { LinkEnvironment } from "./link-environment.ts";
 
@@ -98,7 +98,7 @@ export class PeerDialer {
 
   /** Changes the peer's address, and reconnects if the dialer is in use. */
   moveTo(address: string): void {
-    if (toLink(address) === toLink(this.#address)) return;
+    if (normalizeAddress(address) === normalizeAddress(this.#address)) return;
     this.#address = address;
     if (!this.isUnused) this.restart();
   }
@@ -116,7 +116,7 @@ export class PeerDialer {
     const wasOpen = this.#state === "open";
     this.#drop();
     this.#wait();
-    if (wasOpen) this.#events.onLost(unreachable(this.#address, "the connection was dropped"));
+    if (wasOpen) this.#events.onLost(unreachableError(this.#address, "the connection was dropped"));
   }
 
   /** Closes the connection and returns to the unused state. `hurry` opens it again. */
@@ -138,12 +138,12 @@ export class PeerDialer {
     const attempt = ++this.#attempt;
     const { scheduler, settings } = this.#environment;
     this.#timer = scheduler.after(settings.connectMs, () => {
-      this.#end(unreachable(this.#address, `no greeting within ${settings.connectMs} ms`));
+      this.#end(unreachableError(this.#address, `no greeting within ${settings.connectMs} ms`));
     });
     this.#environment.grpc().then(
       (grpc) => this.#open(grpc, attempt),
       (cause: unknown) => {
-        if (attempt === this.#attempt) this.#end(unreachable(this.#address, String(cause)));
+        if (attempt === this.#attempt) this.#end(unreachableError(this.#address, String(cause)));
       },
     );
   }
@@ -179,7 +179,7 @@ export class PeerDialer {
       const fields = { address: this.#address, nodeId: this.#nodeId, code, reason: message };
       const key = `answers ${this.#address} ${code}`;
       this.#environment.warnings.warn(key, "Another node answers than was called", fields);
-      this.#end(unreachable(this.#address, mismatch.message));
+      this.#end(unreachableError(this.#address, mismatch.message));
       return;
     }
     if (this.#streams.size < PURPOSES.length) {
@@ -225,7 +225,7 @@ export class PeerDialer {
 }
 
 /** Creates the `NODE_UNREACHABLE` error for a node or address. */
-export function unreachable(target: string, reason: string): ClusterError {
+export function unreachableError(target: string, reason: string): ClusterError {
   return new ClusterError("NODE_UNREACHABLE", `No connection to ${target}: ${reason}`, {
     details: { target },
   });

@@ -1,5 +1,5 @@
 /** A report that a node seems to have failed, which nodes gossip to their peers. */
-export interface PeerNews {
+export interface PeerFailureReport {
   readonly nodeId: number;
   /**
    * `silent` means that nothing was received from the node for a while, though it may just be slow.
@@ -14,15 +14,15 @@ export interface PeerNews {
 const PAUSE_MS = 1_000;
 
 /** Throttles the gossip about one node, so that reports do not circulate forever. */
-export class NewsLog {
-  readonly #toldAtMs = new Map<PeerNews["kind"], number>();
+export class GossipThrottle {
+  readonly #sentAtMs = new Map<PeerFailureReport["kind"], number>();
 
   /**
    * True if a report of this kind may be gossiped now. If so, the next is allowed after `PAUSE_MS`.
    */
-  isDue(kind: PeerNews["kind"], nowMs: number): boolean {
-    if (nowMs - (this.#toldAtMs.get(kind) ?? Number.NEGATIVE_INFINITY) < PAUSE_MS) return false;
-    this.#toldAtMs.set(kind, nowMs);
+  isDue(kind: PeerFailureReport["kind"], nowMs: number): boolean {
+    if (nowMs - (this.#sentAtMs.get(kind) ?? Number.NEGATIVE_INFINITY) < PAUSE_MS) return false;
+    this.#sentAtMs.set(kind, nowMs);
     return true;
   }
 }

@@ -13,12 +13,12 @@ const LATE_SHARE_MAX = 0.25;
  * Each ping states whether its sender needs regular pings. The link rests once both nodes have
  * stated that they do not. Older versions, which do not state this, get every ping.
  */
-export class PeerRest {
+export class IdlePingNegotiation {
   readonly #settings: Pick<NodeTransportSettings, "pingMs" | "restPingMs">;
   readonly #onEnd: () => void;
   #neededUntilMs = 0;
-  #hasReleased = false;
-  #isReleased = false;
+  #isOwnSideIdle = false;
+  #isPeerIdle = false;
   #pingedAtMs = 0;
 
   /** @param onEnd called when either node resumes regular pings */
@@ -29,7 +29,7 @@ export class PeerRest {
 
   /** True while neither node sends regular pings. */
   get isResting(): boolean {
-    return this.#hasReleased && this.#isReleased;
+    return this.#isOwnSideIdle && this.#isPeerIdle;
   }
 
   /** Records that this node needs regular pings for the next `CALM_PINGS` intervals. */
@@ -66,17 +66,17 @@ export class PeerRest {
   /** Records that a ping is being sent, and returns the need to state in it. */
   tell(nowMs: number): number {
     this.#pingedAtMs = nowMs;
-    const hasReleased = !this.isNeeded(nowMs);
+    const isOwnSideIdle = !this.isNeeded(nowMs);
     // When this node resumes regular pings, discard the peer's earlier statement that it needs
     // none, since the peer may be silent by now.
-    const isWaking = this.isResting && !hasReleased;
-    this.#change(hasReleased, this.#isReleased && !isWaking);
-    return hasReleased ? PING_NEEDS.rest : PING_NEEDS.pings;
+    const isWaking = this.isResting && !isOwnSideIdle;
+    this.#change(isOwnSideIdle, this.#isPeerIdle && !isWaking);
+    return isOwnSideIdle ? PING_NEEDS.rest : PING_NEEDS.pings;
   }
 
   /** Records the need that the peer stated in a ping. */
   hear(need: number): void {
-    this.#change(this.#hasReleased, need === PING_NEEDS.rest);
+    this.#change(this.#isOwnSideIdle, need === PING_NEEDS.rest);
   }
 
   /**
@@ -87,10 +87,10 @@ export class PeerRest {
     this.#change(false, false);
   }
 
-  #change(hasReleased: boolean, isReleased: boolean): void {
+  #change(isOwnSideIdle: boolean, isPeerIdle: boolean): void {
     const wasResting = this.isResting;
-    this.#hasReleased = hasReleased;
-    this.#isReleased = isReleased;
+    this.#isOwnSideIdle = isOwnSideIdle;
+    this.#isPeerIdle = isPeerIdle;
     if (wasResting && !this.isResting) this.#onEnd();
   }
 }

@@ -8,9 +8,9 @@ import type { Hello } from "./hello.ts";
 import type { LinkEnvironment } from "./link-environment.ts";
 import type { NodeCallOptions } from "./node-calls.ts";
 import type { PeerAddress, PeerChangeCause, PeerState, PeerStatus } from "./node-peers.ts";
-import { PeerDialer, type PeerStreams, unreachable } from "./peer-dialer.ts";
-import { NewsLog, type PeerNews } from "./peer-news.ts";
-import { PeerRest } from "./peer-rest.ts";
+import { PeerDialer, type PeerStreams, unreachableError } from "./peer-dialer.ts";
+import { GossipThrottle, type PeerFailureReport } from "./peer-news.ts";
+import { IdlePingNegotiation } from "./peer-rest.ts";
 import { PING_NEEDS, type Ping, readRaftBatch, writePing, writeRaftMessage } from "./raft-codec.ts";
 
 /**
@@ -56,14 +56,14 @@ export interface PeerInboundRaft extends PeerInbound {
  *
  * The peer is up while this node can connect to it and receives its messages. Each node sends over
  * streams that it opens itself, so a peer that is up is reachable in both directions.
- * `FailureDetector` decides when it is silent, and `PeerRest` decides when pings may be rare.
+ * `FailureDetector` decides when it is silent, and `IdlePingNegotiation` decides when pings may be rare.
  */
 export class Peer {
   readonly nodeId: number;
   readonly #environment: LinkEnvironment;
   readonly #dialer: PeerDialer;
   readonly #detector: FailureDetector;
-  readonly #rest: PeerRest;
+  readonly #rest: IdlePingNegotiation;
   /** The time from which silence counts, if regular pings resume before the next tick. */
   #awaitedSinceMs: number | undefined;
   readonly #raft: FrameQueue;
@@ -84,7 +84,7 @@ export class Peer {
   #isInUse = true;
   #usedAtMs = 0;
   #machine: string | undefined;
-  readonly #news = new NewsLog();
+  readonly #gossipThrottle = new GossipThrottle();
   /** The time when the peer went down for silence. A restart or another cause clears it. */
   #silencedAtMs: number | undefined;
   #returnedAtMs = Number.NEGATIVE_INFINITY;
@@ -106,7 +106,7 @@ export class Peer {
     this.#detector.restart(environment.clock.monotonicMs());
     this.#machine = machine;
     this.#expectCrowd();
-    this.#rest = new PeerRest(settings, () => this.#restEnded());
+    this.#rest = new IdlePingNegotiation(settings, () => this.#restEnded());
     this.#raft = new FrameQueue({ bytesMax: settings.raftQueueBytesMax, defer });
     this.#calls = new CallClient({ node: `node ${nodeId}`, scheduler, defer, limits: settings });
     this.#dialer = new PeerDialer(
@@ -269,8 +269,8 @@ export class Peer {
   dueAtMs(nowMs: number): number {
     const isAtEase = this.#state === "down" || this.#rest.isResting || this.#isUnused;
     if (isAtEase) return Number.POSITIVE_INFINITY;
-    const { doubtBeginsAtMs, patienceEndsAtMs } = this.#detector;
-    return nowMs > doubtBeginsAtMs ? patienceEndsAtMs : doubtBeginsAtMs;
+    const { suspectedAtMs: doubtBeginsAtMs, deadlineMs } = this.#detector;
+    return nowMs > doubtBeginsAtMs ? deadlineMs : doubtBeginsAtMs;
   }
 
   /** True while the peer gets regular pings. */
@@ -289,7 +289,7 @@ export class Peer {
     if (this.#isUnused) return;
     const nowMs = this.#nowMs();
     const { settings } = this.#environment;
-    this.#detector.excuse(pauseMs);
+    this.#detector.discountPause(pauseMs);
     // The peer has probably declared this node down, and needs time to reconnect.
     if (pauseMs > settings.silenceMs) this.#detector.expectDelay(nowMs + THAW_MS);
     // A large message is arriving and delays pings and echoes, but the peer is healthy.
@@ -307,7 +307,7 @@ export class Peer {
     const isLate = isWaitedFor && !isPrompt;
     const isMissing = this.#rest.isResting
       ? this.#rest.isOverdue(nowMs, this.#detector.heardAtMs)
-      : nowMs > this.#detector.doubtBeginsAtMs;
+      : nowMs > this.#detector.suspectedAtMs;
     if (this.#isWatched || isLate || isMissing || this.#state !== "up") this.#rest.need(nowMs);
     if (this.#dialer.isOpen && this.#rest.isPingDue(nowMs)) this.#sendPing(nowMs);
     if (!isWaitedFor || !isPrompt) this.#awaitedSinceMs = undefined;
@@ -319,24 +319,24 @@ export class Peer {
       return;
     }
     if (this.#detector.isSilent(nowMs)) this.#goDown("silent");
-    else if (this.#state === "up" && nowMs > this.#detector.doubtBeginsAtMs) {
+    else if (this.#state === "up" && nowMs > this.#detector.suspectedAtMs) {
       this.#environment.spread({ nodeId: this.nodeId, kind: "silent", isOwn: true });
     }
   }
 
   /** True if a report of this kind about the peer should be gossiped now. */
-  isNews(kind: PeerNews["kind"]): boolean {
-    return this.#news.isDue(kind, this.#nowMs());
+  isGossipDue(kind: PeerFailureReport["kind"]): boolean {
+    return this.#gossipThrottle.isDue(kind, this.#nowMs());
   }
 
   /**
    * Sends the peer a report about another node. A peer that is pinged rarely gets only first-hand
    * reports of silence, which it would otherwise miss.
    */
-  tell(news: PeerNews): void {
-    const isMissed = news.isOwn && news.kind === "silent";
+  tell(report: PeerFailureReport): void {
+    const isMissed = report.isOwn && report.kind === "silent";
     if (this.#state !== "up" || !this.#dialer.isOpen) return;
-    if (isMissed || !this.#rest.isResting) this.#sendPing(this.#nowMs(), news);
+    if (isMissed || !this.#rest.isResting) this.#sendPing(this.#nowMs(), report);
   }
 
   /** Pings a rarely pinged peer, because it or a node on its machine was reported silent. */
@@ -432,7 +432,7 @@ export class Peer {
     if (this.#state === "up" || !this.#dialer.isOpen || this.#inboundRaft === undefined) return;
     const nowMs = this.#nowMs();
     const silencedAtMs = this.#silencedAtMs ?? Number.NEGATIVE_INFINITY;
-    if (nowMs - silencedAtMs < SLOW_MS_MAX) this.#detector.regret(nowMs);
+    if (nowMs - silencedAtMs < SLOW_MS_MAX) this.#detector.noteFalseAlarm(nowMs);
     else if (this.#silencedAtMs !== undefined) this.#returnedAtMs = nowMs;
     this.#detector.restart(nowMs);
     this.#change("up", "connected");
@@ -492,7 +492,7 @@ export class Peer {
     }
   }
 
-  #sendPing(nowMs: number, news?: PeerNews): void {
+  #sendPing(nowMs: number, report?: PeerFailureReport): void {
     const need = this.#rest.tell(nowMs);
     const nowUs = Math.round(nowMs * 1000);
     const last = this.#lastPing;
@@ -502,8 +502,8 @@ export class Peer {
       heldUs: last === undefined ? 0 : nowUs - last.receivedAtUs,
       busyPermille: Math.round(this.#environment.busyShare() * 1000),
       need,
-      silentNode: news?.kind === "silent" ? news.nodeId : 0,
-      lostNode: news?.kind === "lost" ? news.nodeId : 0,
+      silentNode: report?.kind === "silent" ? report.nodeId : 0,
+      lostNode: report?.kind === "lost" ? report.nodeId : 0,
     });
     this.#raft.addedUrgent(0);
     this.#raft.flush();
@@ -569,7 +569,7 @@ export class Peer {
   }
 
   #unreachable(reason: string): ClusterError {
-    return unreachable(`node ${this.nodeId}`, reason);
+    return unreachableError(`node ${this.nodeId}`, reason);
   }
 
   #nowMs(): number {

@@ -23,12 +23,12 @@ export interface RelayRoutesOptions {
 /**
  * The delay before the first search for a relay. A broken connection is usually restored sooner.
  */
-const FIRST_LOOK_MS = 250;
-const LOOK_MS_MAX = 2_000;
+const FIRST_SEARCH_MS = 250;
+const SEARCH_MS_MAX = 2_000;
 /** Routes that are in use are pinged at this interval. */
 const PING_MS = 500;
 /** The maximum number of candidate relays that are tried concurrently for one node. */
-const ASKED_MAX = 3;
+const RELAY_CANDIDATES_MAX = 3;
 
 /** Finds and monitors a relay route for each node that has no direct connection. */
 export class RelayRoutes {
@@ -36,9 +36,9 @@ export class RelayRoutes {
   readonly #nodes = new Set<number>();
   readonly #routes = new Map<number, RelayRoute>();
   #timer: ScheduledCall | undefined;
-  #delayMs = FIRST_LOOK_MS;
-  #looks = 0;
-  #isLooking = false;
+  #delayMs = FIRST_SEARCH_MS;
+  #searchCount = 0;
+  #isSearching = false;
   #isClosed = false;
 
   constructor(options: RelayRoutesOptions) {
@@ -54,7 +54,7 @@ export class RelayRoutes {
   add(nodeId: number): void {
     if (this.#nodes.has(nodeId)) return;
     this.#nodes.add(nodeId);
-    this.#lookSoon();
+    this.#searchSoon();
   }
 
   /** Removes a node that has left the cluster, and drops its route. */
@@ -71,7 +71,7 @@ export class RelayRoutes {
     for (const [target, { relayNode }] of this.#routes) {
       if (relayNode === nodeId && !isAlive) this.#drop(target, "silent");
     }
-    this.#lookSoon();
+    this.#searchSoon();
   }
 
   close(): void {
@@ -79,9 +79,9 @@ export class RelayRoutes {
     this.#timer?.cancel();
   }
 
-  #lookSoon(): void {
-    this.#delayMs = FIRST_LOOK_MS;
-    if (!this.#isLooking) this.#schedule();
+  #searchSoon(): void {
+    this.#delayMs = FIRST_SEARCH_MS;
+    if (!this.#isSearching) this.#schedule();
   }
 
   #schedule(): void {
@@ -90,11 +90,11 @@ export class RelayRoutes {
     if (this.#isClosed || this.#missing().length === 0) return;
     const delayMs = this.#routes.size > 0 ? Math.min(this.#delayMs, PING_MS) : this.#delayMs;
     this.#timer = this.#options.scheduler.after(delayMs, () => {
-      this.#isLooking = true;
-      this.#delayMs = Math.min(2 * this.#delayMs, LOOK_MS_MAX);
-      this.#looks++;
-      void Promise.all(this.#missing().map((nodeId) => this.#look(nodeId))).finally(() => {
-        this.#isLooking = false;
+      this.#isSearching = true;
+      this.#delayMs = Math.min(2 * this.#delayMs, SEARCH_MS_MAX);
+      this.#searchCount++;
+      void Promise.all(this.#missing().map((nodeId) => this.#search(nodeId))).finally(() => {
+        this.#isSearching = false;
         this.#schedule();
       });
     });
@@ -109,7 +109,7 @@ export class RelayRoutes {
    * Verifies a node's current route, or tries several relays concurrently if it has none. Reports
    * any change through `onChange`.
    */
-  async #look(nodeId: number): Promise<void> {
+  async #search(nodeId: number): Promise<void> {
     const route = this.#routes.get(nodeId);
     const relays = route === undefined ? this.#relays() : [route.relayNode];
     const found = await Promise.any(relays.map((relay) => this.#try(relay, nodeId))).catch(
@@ -129,15 +129,18 @@ export class RelayRoutes {
     return { relayNode, generation: await this.#options.ping(relayNode, nodeId) };
   }
 
-  /** Picks up to `ASKED_MAX` connected nodes as candidate relays, rotating with each search. */
+  /** Picks up to `RELAY_CANDIDATES_MAX` connected nodes as candidate relays, rotating with each search. */
   #relays(): number[] {
     const { peers } = this.#options;
     const isUntried = new Set(
       peers.peers().flatMap(({ nodeId, state }) => (state === "up" ? [] : [nodeId])),
     );
     const alive = [...this.#nodes].filter((id) => peers.isAlive(id) && !isUntried.has(id));
-    const start = alive.length > ASKED_MAX ? (this.#looks * ASKED_MAX) % alive.length : 0;
-    return [...alive.slice(start), ...alive.slice(0, start)].slice(0, ASKED_MAX);
+    const start =
+      alive.length > RELAY_CANDIDATES_MAX
+        ? (this.#searchCount * RELAY_CANDIDATES_MAX) % alive.length
+        : 0;
+    return [...alive.slice(start), ...alive.slice(0, start)].slice(0, RELAY_CANDIDATES_MAX);
   }
 
   #drop(nodeId: number, cause: PeerChange["cause"]): void {

@@ -17,7 +17,7 @@ import { RELAY_SERVICE, RELAYED_SERVICE, relayedCallCodec } from "./relay-codec.
 import { type RelayRoute, RelayRoutes } from "./relay-routes.ts";
 import { RelayedSnapshots, sendRelayedSnapshot } from "./relayed-snapshots.ts";
 import type { SnapshotHandler, SnapshotTarget } from "./snapshot-transport.ts";
-import type { ToolWitness } from "./tool-witness.ts";
+import type { ToolCallAuditor } from "./tool-witness.ts";
 
 /** These services are reachable only through relayed calls. */
 const PING_SERVICE = "relayed.ping";
@@ -74,7 +74,7 @@ export class RelayedTransport implements NodeTransport {
     inner.onPeerChange((change) => {
       this.#routes.note(change);
       if (change.isAlive) this.#raftQueues.delete(change.nodeId);
-      this.#tell(change);
+      this.#notify(change);
     });
     inner.register(RELAY_SERVICE, (payload, from, call) => this.#passOn(payload, from, call));
     inner.register(RELAYED_SERVICE, (payload, _from, call) => this.#answer(payload, call));
@@ -99,7 +99,7 @@ export class RelayedTransport implements NodeTransport {
     this.#inner.identify(identity);
   }
 
-  watchTools(witness: ToolWitness): void {
+  watchTools(witness: ToolCallAuditor): void {
     this.#inner.watchTools?.(witness);
   }
 
@@ -221,7 +221,7 @@ export class RelayedTransport implements NodeTransport {
     try {
       return await this.#inner.call(relay, encode(relayedCallCodec, relayed), options);
     } catch (error) {
-      throw isEarlierBuild(error) ? unreachable(target.nodeId, relayNode) : error;
+      throw isRelayUnsupported(error) ? unreachable(target.nodeId, relayNode) : error;
     }
   }
 
@@ -284,10 +284,10 @@ export class RelayedTransport implements NodeTransport {
     const relayNode = this.#routes.all.get(nodeId)?.relayNode;
     const text = isAlive ? "A node is reached through another one" : "A way around is lost";
     this.#options.logger.info(text, { nodeId, relayNode, cause });
-    this.#tell(change);
+    this.#notify(change);
   }
 
-  #tell(change: PeerChange): void {
+  #notify(change: PeerChange): void {
     const self = this.identity.nodeId;
     this.#options.conditions.replace(
       "LINK_BROKEN",
@@ -301,7 +301,7 @@ export class RelayedTransport implements NodeTransport {
 }
 
 /** True if the error shows that the relay or the target runs an older version without relaying. */
-function isEarlierBuild(error: unknown): boolean {
+function isRelayUnsupported(error: unknown): boolean {
   if (!(error instanceof ClusterError) || error.code !== "SERVICE_UNKNOWN") return false;
   const { service } = error.details;
   return service === RELAY_SERVICE || service === RELAYED_SERVICE;

@@ -5,7 +5,7 @@ import { ClusterError } from "#base/cluster-error";
 import { dial, type Grpc, type NodeStream } from "./grpc.ts";
 import { createHello, findMismatch, type Hello } from "./hello.ts";
 import type { LinkEnvironment } from "./link-environment.ts";
-import { unreachable } from "./peer-dialer.ts";
+import { unreachableError } from "./peer-dialer.ts";
 import { decodeSnapshotFrame, encodeSnapshotFrame, type SnapshotFrame } from "./snapshot-codec.ts";
 import type { SnapshotTarget } from "./snapshot-transport.ts";
 
@@ -90,7 +90,7 @@ export class SnapshotSender {
     const { address } = this.#target;
     const { scheduler, settings } = this.#environment;
     this.#connecting = scheduler.after(settings.connectMs, () => {
-      this.#fail(unreachable(address, `no greeting within ${settings.connectMs} ms`));
+      this.#fail(unreachableError(address, `no greeting within ${settings.connectMs} ms`));
     });
     const grpc = await this.#guard(this.#environment.grpc());
     await this.#guard(this.#dial(grpc));
@@ -121,7 +121,7 @@ export class SnapshotSender {
     const { nodeId, address } = this.#target;
     const mismatch = findMismatch(this.#environment.identity(), hello, "snapshot");
     if (mismatch !== undefined || hello.identity.nodeId === nodeId) return mismatch;
-    return unreachable(address, `node ${hello.identity.nodeId} answers, not node ${nodeId}`);
+    return unreachableError(address, `node ${hello.identity.nodeId} answers, not node ${nodeId}`);
   }
 
   #receive(bytes: Uint8Array): void {

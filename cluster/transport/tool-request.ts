@@ -1,11 +1,11 @@
 import { ClusterError } from "#base/cluster-error";
 import { explainStrayDryRun, findStrayDryRun } from "#base/dry-run";
 import { decodeJson } from "#base/json-bytes";
-import type { Service } from "#base/service-table";
+import type { NodeService } from "#base/service-table";
 import { REQUEST_BYTES_MAX, TOOL_REQUESTS } from "#base/tool-requests";
 
 /** The JSON fields of a tool's request, not yet validated. */
-export type ToolMembers = Readonly<Record<string, unknown>>;
+export type ToolRequestFields = Readonly<Record<string, unknown>>;
 
 /**
  * Parses the request of a tool or a joining node, and checks its size and any dry-run flag against
@@ -13,7 +13,7 @@ export type ToolMembers = Readonly<Record<string, unknown>>;
  *
  * @throws ClusterError `INVALID_REQUEST`
  */
-export function readToolRequest({ name }: Service, payload: Uint8Array): ToolMembers {
+export function readToolRequest({ name }: NodeService, payload: Uint8Array): ToolRequestFields {
   const { hasDryRun, isLarge } = TOOL_REQUESTS.get(name) ?? {};
   if (payload.length > REQUEST_BYTES_MAX && !isLarge) {
     const text = `${name} takes at most ${REQUEST_BYTES_MAX} bytes, and got ${payload.length}`;
@@ -27,9 +27,9 @@ export function readToolRequest({ name }: Service, payload: Uint8Array): ToolMem
   throw new ClusterError("INVALID_REQUEST", explainStrayDryRun(name, stray, way));
 }
 
-function membersOf(payload: Uint8Array): ToolMembers {
+function membersOf(payload: Uint8Array): ToolRequestFields {
   try {
-    return decodeJson<ToolMembers | null>(payload) ?? {};
+    return decodeJson<ToolRequestFields | null>(payload) ?? {};
   } catch {
     // Invalid JSON is left to the service, which refuses it if it reads its request.
     return {};

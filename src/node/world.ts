@@ -6,7 +6,7 @@ import type { ScratchDisk } from "#backup/snapshots/node-snapshots";
 import type { Clock, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
-import type { ClusterOptions, NodeTransport, ToolWitness } from "#cluster";
+import type { ClusterOptions, NodeTransport, ToolCallAuditor } from "#cluster";
 import type { KafkaWorld } from "#connectors/kafka/index";
 import type { Conditions } from "#core/conditions/condition-table";
 import type { openRocksDbEngine } from "#engine";
@@ -68,7 +68,7 @@ export interface NodePortsOptions {
    */
   admit(node: NewNode, connection: ConnectionFacts): Promise<string | undefined>;
   /** Called when the node port refuses a client's request for a page. */
-  readonly onRefused: ToolWitness["refused"];
+  readonly onRefused: ToolCallAuditor["refused"];
   /**
    * Returns the authorizer for metrics, once the tokens are loaded. Without this option, metrics
    * are public.

@@ -2,7 +2,7 @@
 // names, when they start, how long messages take, who cannot reach whom, who crashes and comes
 // back. Real are the search, the choice of the founder, and what they say to each other.
 import { ClusterError } from "#base/cluster-error";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import type { AddressCalls } from "#transport";
 import { ClusterSearch } from "../../cluster/membership/cluster-search.ts";
@@ -10,7 +10,7 @@ import { INTRODUCE_SERVICE, JOIN_SERVICE } from "../../cluster/membership/first-
 import {
   FounderChoice,
   type Introduction,
-  type Provisioning,
+  type ProvisioningMode,
 } from "../../cluster/membership/founder-choice.ts";
 import { type SimProcess, SimWorld } from "./sim-world.ts";
 
@@ -24,7 +24,7 @@ export interface FormationPlan {
     readonly crashesAtMs?: number;
     /** With that crash it loses its disk, and is cut off from all others for so long. */
     readonly isolatedMs?: number;
-    readonly provisioning: Provisioning;
+    readonly provisioning: ProvisioningMode;
   }[];
   /** Pairs of which the first cannot reach the second. */
   readonly cut: readonly (readonly [number, number])[];
@@ -122,7 +122,7 @@ class FormationNetwork {
       clock,
       scheduler,
       logger: silent,
-      conditions: UNHEARD_CONDITIONS,
+      conditions: NOOP_CONDITIONS,
       initializationMs: 5 * ABSENCE_MS,
       nameTakenMs: 10_000,
       downMs: 1_500,

@@ -2,7 +2,7 @@ import type { Logger } from "#base/logger";
 import { silentMetrics } from "#fixtures/silent-metrics";
 import { type ConfState, EMPTY_CONF_STATE } from "#raft";
 import { MultiRaft } from "../../cluster/multiraft/multi-raft.ts";
-import type { CutReason } from "../../cluster/multiraft/partition-log.ts";
+import type { CompactionReason } from "../../cluster/multiraft/partition-log.ts";
 import type { Replica } from "../../cluster/multiraft/replica.ts";
 import type { ReplicaLimits } from "../../cluster/multiraft/replica-host.ts";
 import { RaftModel } from "./raft-model.ts";
@@ -244,7 +244,7 @@ export class RaftCluster {
   }
 
   /** Flushes the state of a group on a node, and lets its log be cut. */
-  async compact(group: number, nodeId: number, reason?: CutReason): Promise<void> {
+  async compact(group: number, nodeId: number, reason?: CompactionReason): Promise<void> {
     const index = await this.world.settle(this.machine(group, nodeId).flush());
     this.replica(group, nodeId).compact(index, reason);
   }

@@ -1,7 +1,7 @@
 // Method: three transports over the simulated network; two of them cannot reach each other for a
 // while, and send a snapshot through the third one.
 import { expect, test } from "vitest";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import { createMessage } from "#raft";
 import { type NodeTransportOptions, RelayedTransport } from "#transport";
 import { SILENT_LOGGER } from "../integration/admin/admin-harness.ts";
@@ -29,7 +29,7 @@ function connect(world: SimWorld, network: SimNetwork): RelayedTransport[] {
     } as unknown as NodeTransportOptions;
     const place = { world, network, process, machine: nodeId, run: 1, switchboard };
     const inner = new SimNodeTransport(place, options);
-    return new RelayedTransport(inner, { ...options, conditions: UNHEARD_CONDITIONS });
+    return new RelayedTransport(inner, { ...options, conditions: NOOP_CONDITIONS });
   });
 }
 

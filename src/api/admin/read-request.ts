@@ -1,6 +1,6 @@
 /** Reads a request's query and body, according to its route's declaration. */
 import { explainStrayDryRun, findStrayDryRun } from "#base/dry-run";
-import { isForAnyone } from "#base/operation";
+import { isPublicOperation } from "#base/operation";
 import { FREE_BYTES, joinLine } from "#platform/listener/body-turns";
 import type { HttpRequest } from "#platform/listener/http-server";
 import { AdminError } from "./admin-error.ts";
@@ -47,7 +47,7 @@ export async function readRequest(
 }
 
 async function waitInLine({ operation }: Route): Promise<void> {
-  const turn = joinLine(isForAnyone(operation));
+  const turn = joinLine(isPublicOperation(operation));
   if (turn === undefined) throw busy();
   await turn;
 }

@@ -1,4 +1,4 @@
-import { isForAnyone } from "#base/operation";
+import { isPublicOperation } from "#base/operation";
 import type { Random } from "#base/random";
 import type { HttpRequest } from "#platform/listener/http-server";
 import type { AuditEnd } from "#security/audit/audit-log";
@@ -43,7 +43,7 @@ export async function answerRecorded(
   const event = {
     operation,
     // Public operations are not authenticated, so they have no identity.
-    identity: isForAnyone(operation) ? undefined : identity,
+    identity: isPublicOperation(operation) ? undefined : identity,
     ...printFacts({ ...details, target: [credentials.target, ...target] }),
     isDryRun: isDryRun(route, request),
     address: connection.remoteAddress,

@@ -1,6 +1,6 @@
 /** Audit log details that several routes share. */
 
-import { HIDDEN } from "#base/secret";
+import { SECRET_MASK } from "#base/secret";
 import { parseFilter, printWord, type Term } from "#core/filter-words/index";
 import { readDeploymentAddress, readFunctionArn } from "#runtime/schema/index";
 import { type AuditFacts, withoutCredentials } from "#security/audit/facts";
@@ -17,7 +17,7 @@ export function connectionFacts(fields: ConnectionFields): AuditFacts {
   const read = typeof uri === "string" ? readDeploymentAddress(uri) : readFunctionArn(arn ?? "");
   return {
     to: read.ok ? placeOf(read.address.uri) : undefined,
-    assume_role_arn: fields.assume_role_arn?.trim() ? HIDDEN : undefined,
+    assume_role_arn: fields.assume_role_arn?.trim() ? SECRET_MASK : undefined,
     headers: fields.additional_headers?.map(([name]) => name),
   };
 }

@@ -1,5 +1,5 @@
 import type { z } from "zod";
-import type { Access, Operation, Subject } from "#base/operation";
+import type { Access, Operation, OperationSubject } from "#base/operation";
 import type { ConnectionFacts } from "#platform/listener/connection-facts";
 import type { AuditEnd } from "#security/audit/audit-log";
 import type { AuditFacts } from "#security/audit/facts";
@@ -127,7 +127,7 @@ export interface RouteDefinition<
   readonly takesRest?: boolean;
   readonly operationId: string;
   readonly access: Needs;
-  readonly subject: Subject;
+  readonly subject: OperationSubject;
   readonly withholdsPayloads?: true;
   readonly keepsLimits?: boolean;
   readonly summary: string;
@@ -136,7 +136,7 @@ export interface RouteDefinition<
   readonly body?: Body;
   /**
    * The path of a payload in the body that is kept as `JsonText`, in the form that
-   * `parseJsonAround` takes.
+   * `parseJsonKeepingText` takes.
    */
   readonly keeps?: readonly string[];
   /** With `bytes`, the handler gets the raw body of any content type, and `body` is left out. */

@@ -1,5 +1,5 @@
 import type { ClientRequest, IncomingMessage, RequestOptions } from "node:http";
-import { parseJsonAround, printJson } from "#base/json-text";
+import { parseJsonKeepingText, printJson } from "#base/json-text";
 import type { InvocationList } from "#core/api-types/lists";
 import { type ErrorCode, findErrorDefinition } from "#core/errors/index";
 import {
@@ -48,7 +48,7 @@ export interface AdminRequest {
   /** Overrides the client's request timeout. */
   readonly timeoutMs?: number;
   /**
-   * Path to a payload in the response that stays unparsed, as `JsonText`. See `parseJsonAround`.
+   * Path to a payload in the response that stays unparsed, as `JsonText`. See `parseJsonKeepingText`.
    */
   readonly keeps?: readonly string[];
   /** Called with each chunk of the response. If this is set, each chunk restarts the timeout. */
@@ -115,7 +115,7 @@ export class AdminClient {
   #parse<T>(path: string, bytes: Buffer, keeps?: readonly string[]): T {
     try {
       const text = bytes.toString();
-      return (text === "" ? undefined : parseJsonAround(text, keeps)) as T;
+      return (text === "" ? undefined : parseJsonKeepingText(text, keeps)) as T;
     } catch {
       const words = `${this.shownUrl} answers ${path} with something else than JSON`;
       throw new OperatorError("REFUSED", words);

@@ -6,7 +6,7 @@
 import { basename, extname } from "node:path";
 import type { Command } from "commander";
 import { decodeText } from "#base/decode-text";
-import { parseJsonAround } from "#base/json-text";
+import { parseJsonKeepingText } from "#base/json-text";
 import type { SetChange } from "#core/api-types/schedules";
 import { adminCommand, type Run, withConfirmation } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
@@ -126,7 +126,7 @@ async function readDeclaration(file: string, { noun, keeps }: SetKind): Promise<
     const json = isJson ? text : tomlToJson(text);
     if (damage !== undefined && json.includes(DAMAGED)) throw damage;
     const whole = json.startsWith("[") ? `{"${noun}s":${json}}` : json;
-    return parseJsonAround(whole, keeps) as Declaration;
+    return parseJsonKeepingText(whole, keeps) as Declaration;
   } catch (error) {
     throw usageError(`"${file}" is no ${isJson ? "JSON" : "TOML"}: ${(error as Error).message}`);
   }

@@ -2,7 +2,7 @@
 import { createHmac } from "node:crypto";
 import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
-import { HIDDEN } from "#base/secret";
+import { SECRET_MASK } from "#base/secret";
 import type { Header } from "#core/model/index";
 import { parseRetryAfter, type Transport } from "#runtime/invoker/index";
 import type { OutgoingEvent, Refusal } from "./outgoing-event.ts";
@@ -136,7 +136,10 @@ function quote(answer: Buffer, { url, headers }: WebhookAttempt): string {
   const tokens = given
     .flatMap((text) => text.split(/[\s/?&=]/))
     .filter(({ length }) => length >= TOKEN_LENGTH_MIN);
-  const text = tokens.reduce((rest, token) => rest.replaceAll(token, HIDDEN), answer.toString());
+  const text = tokens.reduce(
+    (rest, token) => rest.replaceAll(token, SECRET_MASK),
+    answer.toString(),
+  );
   return text
     .replace(/[\s\p{Cc}]+/gu, " ")
     .trim()

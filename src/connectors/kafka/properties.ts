@@ -1,7 +1,7 @@
 /**
  * The Kafka client properties that Stet supports, under librdkafka's names, and their valid values.
  */
-import { HIDDEN } from "#base/secret";
+import { SECRET_MASK } from "#base/secret";
 import { mapSecrets } from "#base/secret-options";
 import { ServerError } from "#core/errors/index";
 
@@ -181,10 +181,13 @@ export function findIneffective(properties: Properties): string[] {
  */
 export function unmaskSecrets(edited: Properties, stored: Properties): Properties {
   return mapSecrets(edited, (value, name) => {
-    if (value !== HIDDEN) return value;
+    if (value !== SECRET_MASK) return value;
     const secret = stored[name];
     if (secret !== undefined) return secret;
-    throw invalidProperty(name, `is ${HIDDEN}, which only hides a secret; give the secret itself`);
+    throw invalidProperty(
+      name,
+      `is ${SECRET_MASK}, which only hides a secret; give the secret itself`,
+    );
   });
 }
 

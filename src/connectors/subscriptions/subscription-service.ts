@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { sleep } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
-import { HIDDEN, revealedJson } from "#base/secret";
+import { revealedJson, SECRET_MASK } from "#base/secret";
 import { guardOptions } from "#base/secret-options";
 import type { SubscriptionStatus } from "#core/api-types/subscriptions";
 import { ServerError } from "#core/errors/index";
@@ -132,7 +132,7 @@ export class SubscriptionService {
     const wanted = new Map(Object.entries(present.options));
     for (const [name, value] of Object.entries(changes)) {
       if (value === null) wanted.delete(name);
-      else if (value !== HIDDEN) wanted.set(name, value);
+      else if (value !== SECRET_MASK) wanted.set(name, value);
     }
     const kind = await kindOf(present.source);
     const { source, options, notes } = await kind.check(

@@ -1,7 +1,7 @@
 /** Requests to the admin API of the node that serves the page. */
 
 import { signal } from "@preact/signals";
-import { parseJsonAround, printJson } from "#base/json-text";
+import { parseJsonKeepingText, printJson } from "#base/json-text";
 import { joinSegments } from "#base/url-path";
 import { doubtConnection, noteAnswer } from "../frame/connection.ts";
 import { isCrowded } from "../frame/neighbours.ts";
@@ -40,7 +40,7 @@ export interface RequestOptions {
   readonly method?: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly json?: unknown;
   /**
-   * The path of a payload in the response that stays unparsed `JsonText`. See `parseJsonAround` for
+   * The path of a payload in the response that stays unparsed `JsonText`. See `parseJsonKeepingText` for
    * the syntax.
    */
   readonly keeps?: readonly string[];
@@ -93,7 +93,7 @@ export async function request<T>(
   options: RequestOptions = {},
 ): Promise<T> {
   const text = await (await send(path, options)).text();
-  return (text === "" ? undefined : parseJsonAround(text, options.keeps)) as T;
+  return (text === "" ? undefined : parseJsonKeepingText(text, options.keeps)) as T;
 }
 
 /** Fetches a value as raw bytes. */

@@ -1,5 +1,5 @@
 /** Wire form of the journal commands that the server itself writes or reads back. */
-import { briefBytes } from "#base/brief-bytes";
+import { pooledBytes } from "#base/brief-bytes";
 import { ByteReader, WireFormatError } from "#base/byte-reader";
 import { ByteWriter, lengthDelimitedSize } from "#base/byte-writer";
 import type { InvocationResult } from "./failure.ts";
@@ -36,7 +36,7 @@ export function encodeInput(headers: readonly Header[], payload: Uint8Array): Ui
   inputHeaders.cutTo(0);
   for (const header of headers) writeStringPair(inputHeaders, HEADERS, header);
   const size = inputHeaders.length + lengthDelimitedSize(valueSize(payload));
-  const writer = new ByteWriter(briefBytes(size));
+  const writer = new ByteWriter(pooledBytes(size));
   writer.writeRaw(inputHeaders.written);
   writer.varintField(VALUE, valueSize(payload));
   writeValue(writer, payload);

@@ -5,10 +5,10 @@ import {
   bytes,
   type Codec,
   field,
-  lasting,
-  lastingVariant,
   message,
   optional,
+  preservingMessage,
+  preservingVariant,
   repeated,
   string,
   uint,
@@ -35,12 +35,12 @@ import { callFlowCodec } from "./flow-codec.ts";
 import { headerCodec, invocationIdCodec, retentionCodec, targetCodec } from "./model-codec.ts";
 
 const timingCodec: Codec<ScheduleTiming> = union<ScheduleTiming>({
-  cron: lastingVariant(1, { expression: field(1, string), zone: field(2, string) }),
-  interval: lastingVariant(2, { everyMs: field(1, uint), offsetMs: field(2, uint) }),
-  dates: lastingVariant(3, { timesMs: repeated(1, uint) }),
+  cron: preservingVariant(1, { expression: field(1, string), zone: field(2, string) }),
+  interval: preservingVariant(2, { everyMs: field(1, uint), offsetMs: field(2, uint) }),
+  dates: preservingVariant(3, { timesMs: repeated(1, uint) }),
 });
 
-const calleeCodec: Codec<ScheduledCallee> = lasting<ScheduledCallee>({
+const calleeCodec: Codec<ScheduledCallee> = preservingMessage<ScheduledCallee>({
   service: field(1, string),
   handler: field(2, string),
   key: optional(3, string),
@@ -51,28 +51,29 @@ const calleeCodec: Codec<ScheduledCallee> = lasting<ScheduledCallee>({
   dueMember: optional(8, string),
 });
 
-export const scheduleDefinitionCodec: Codec<ScheduleDefinition> = lasting<ScheduleDefinition>({
-  name: field(1, string),
-  call: field(2, calleeCodec),
-  timing: field(3, timingCodec),
-  startMs: optional(4, uint),
-  endMs: optional(5, uint),
-  callsMax: optional(6, uint),
-  jitterMs: field(7, uint),
-  overlap: field(8, word("skip", "queue-one", "queue-all", "cancel", "allow")),
-  catchUp: field(9, word("none", "last", "all")),
-  catchUpWindowMs: field(10, uint),
-  failuresMax: field(11, uint),
-  set: optional(12, string),
-});
+export const scheduleDefinitionCodec: Codec<ScheduleDefinition> =
+  preservingMessage<ScheduleDefinition>({
+    name: field(1, string),
+    call: field(2, calleeCodec),
+    timing: field(3, timingCodec),
+    startMs: optional(4, uint),
+    endMs: optional(5, uint),
+    callsMax: optional(6, uint),
+    jitterMs: field(7, uint),
+    overlap: field(8, word("skip", "queue-one", "queue-all", "cancel", "allow")),
+    catchUp: field(9, word("none", "last", "all")),
+    catchUpWindowMs: field(10, uint),
+    failuresMax: field(11, uint),
+    set: optional(12, string),
+  });
 
 const firing = {
   dueMs: field(1, uint),
   cause: field(2, word("time", "backfill", "trigger")),
 };
-const firingCodec: Codec<Firing> = lasting<Firing>(firing);
+const firingCodec: Codec<Firing> = preservingMessage<Firing>(firing);
 
-const runCodec: Codec<ScheduleRun> = lasting<ScheduleRun>({
+const runCodec: Codec<ScheduleRun> = preservingMessage<ScheduleRun>({
   ...firing,
   number: field(3, uint),
   invocationId: field(4, invocationIdCodec),
@@ -80,7 +81,7 @@ const runCodec: Codec<ScheduleRun> = lasting<ScheduleRun>({
   isReplaced: optional(6, bool),
 });
 
-const resultCodec: Codec<ScheduleResult> = lasting<ScheduleResult>({
+const resultCodec: Codec<ScheduleResult> = preservingMessage<ScheduleResult>({
   ...firing,
   outcome: field(3, word("succeeded", "failed", "skipped", "missed")),
   atMs: field(4, uint),
@@ -89,7 +90,7 @@ const resultCodec: Codec<ScheduleResult> = lasting<ScheduleResult>({
   untilMs: optional(7, uint),
 });
 
-export const nextDueCodec: Codec<NextDue> = lasting<NextDue>({
+export const nextDueCodec: Codec<NextDue> = preservingMessage<NextDue>({
   dueMs: field(1, uint),
   wakeMs: field(2, uint),
 });
@@ -99,7 +100,7 @@ const missedCodec: Codec<MissedTimes> = message<MissedTimes>({
   untilMs: field(2, uint),
 });
 
-const backfillCodec: Codec<ScheduleBackfill> = lasting<ScheduleBackfill>({
+const backfillCodec: Codec<ScheduleBackfill> = preservingMessage<ScheduleBackfill>({
   dueMs: field(1, uint),
   wakeMs: field(2, uint),
   endMs: field(3, uint),
@@ -109,13 +110,13 @@ const backfillCodec: Codec<ScheduleBackfill> = lasting<ScheduleBackfill>({
   timing: optional(6, timingCodec),
 });
 
-const pauseCodec: Codec<SchedulePause> = lasting<SchedulePause>({
+const pauseCodec: Codec<SchedulePause> = preservingMessage<SchedulePause>({
   atMs: field(1, uint),
   reason: field(2, word("operator", "failures")),
   isJoint: optional(3, bool),
 });
 
-export const resolvedCodec: Codec<ResolvedCallee> = lasting<ResolvedCallee>({
+export const resolvedCodec: Codec<ResolvedCallee> = preservingMessage<ResolvedCallee>({
   target: field(1, targetCodec),
   retention: field(2, retentionCodec),
   flow: optional(3, callFlowCodec),
@@ -125,7 +126,7 @@ export const resolvedCodec: Codec<ResolvedCallee> = lasting<ResolvedCallee>({
   problem: optional(7, string),
 });
 
-export const scheduleCodec: Codec<ScheduleStatus> = lasting<ScheduleStatus>({
+export const scheduleCodec: Codec<ScheduleStatus> = preservingMessage<ScheduleStatus>({
   definition: field(1, scheduleDefinitionCodec),
   incarnation: field(2, uint),
   revision: field(3, uint),

@@ -180,7 +180,7 @@ export function encodeRunAck(completionId: number): Uint8Array {
 function encodeNumberFrame(type: number, value: number): Uint8Array {
   const bodyBytes = value === 0 ? 0 : 1 + varintSize(value);
   const writer = new ByteWriter(FRAME_HEADER_BYTES + bodyBytes);
-  writeFrameHeader(writer.leaveRoom(FRAME_HEADER_BYTES), 0, { type, bodyBytes });
+  writeFrameHeader(writer.reserveView(FRAME_HEADER_BYTES), 0, { type, bodyBytes });
   if (value !== 0) writer.varintField(0x08, value);
   return writer.finishFull();
 }

@@ -2,7 +2,7 @@
  * Frames of the service protocol: type, flags and length in eight bytes, then the body.
  */
 
-import { briefBytes } from "#base/brief-bytes";
+import { pooledBytes } from "#base/brief-bytes";
 import { copyBytes } from "#base/copy-bytes";
 import type { JournalEntry } from "#core/model/index";
 
@@ -191,7 +191,7 @@ function packFrames(
   messages: readonly Pick<JournalEntry, "type" | "body">[],
   range: { readonly first: number; readonly end: number; readonly packedBytes: number },
 ): Uint8Array {
-  const packed = briefBytes(range.packedBytes);
+  const packed = pooledBytes(range.packedBytes);
   let position = 0;
   for (let i = range.first; i < range.end; i++) {
     const { type, body } = messages[i] as Pick<JournalEntry, "type" | "body">;

@@ -1,5 +1,5 @@
 /** Wire form of the Start message. It is hand-written for speed, since every attempt sends one. */
-import { briefBytes } from "#base/brief-bytes";
+import { pooledBytes } from "#base/brief-bytes";
 import { ByteWriter, lengthDelimitedSize, varint64Size, varintSize } from "#base/byte-writer";
 import { utf8Length } from "#base/utf8";
 import type { Uint64Halves } from "#core/model/index";
@@ -29,9 +29,9 @@ export interface StartMessage {
 export function encodeStartFrame(start: StartMessage): Uint8Array {
   const stateSizes = start.state.map(([key, value]) => stateEntrySize(key, value));
   const bodyBytes = startSize(start, stateSizes);
-  const frame = briefBytes(FRAME_HEADER_BYTES + bodyBytes);
+  const frame = pooledBytes(FRAME_HEADER_BYTES + bodyBytes);
   const writer = new ByteWriter(frame);
-  writeFrameHeader(writer.leaveRoom(FRAME_HEADER_BYTES), 0, {
+  writeFrameHeader(writer.reserveView(FRAME_HEADER_BYTES), 0, {
     type: CONTROL_TYPES.start,
     bodyBytes,
   });

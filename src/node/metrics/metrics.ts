@@ -1,7 +1,7 @@
 /** Adapts the observer interfaces of components to the metrics of the node. */
 
 import type { IngressMetrics, RequestOutcome } from "#api/ingress/index";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import type { ClusterOptions, Metadata, RaftMetrics } from "#cluster";
 import type { Conditions } from "#core/conditions/condition-table";
 import type { Metrics } from "#platform/telemetry/index";
@@ -200,7 +200,7 @@ export function logObserver({ log, raft }: Metrics): NonNullable<ClusterOptions[
 
 export function raftMetrics(
   { log, raft, partition }: Metrics,
-  conditions: Conditions = UNHEARD_CONDITIONS,
+  conditions: Conditions = NOOP_CONDITIONS,
 ): RaftMetrics {
   const { proposals } = raft;
   const committed = proposals.with("committed");

@@ -1,4 +1,4 @@
-import { HIDDEN } from "#base/secret";
+import { SECRET_MASK } from "#base/secret";
 import { ValueError } from "./value-error.ts";
 
 /**
@@ -109,6 +109,6 @@ class LiteralReader {
 
   /** The error does not quote the input, since any variable may hold a secret. */
   #fail(expected: string): never {
-    throw new ValueError(`${expected} at character ${this.#position + 1}`, HIDDEN);
+    throw new ValueError(`${expected} at character ${this.#position + 1}`, SECRET_MASK);
   }
 }

@@ -1,4 +1,4 @@
-import { HIDDEN } from "#base/secret";
+import { SECRET_MASK } from "#base/secret";
 import { type GuardedOptions, guardOptions } from "#base/secret-options";
 import { leaf, texts } from "./leaf.ts";
 import { secret } from "./secret-leaf.ts";
@@ -73,5 +73,5 @@ function printCluster({ name, properties }: ConfiguredCluster): object {
     ...others,
   });
   const isShown = (key: string) => SHOWN.test(key) || key === "bootstrap.servers";
-  return Object.fromEntries(all.map(([key, value]) => [key, isShown(key) ? value : HIDDEN]));
+  return Object.fromEntries(all.map(([key, value]) => [key, isShown(key) ? value : SECRET_MASK]));
 }

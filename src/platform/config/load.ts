@@ -1,4 +1,4 @@
-import { HIDDEN, revealedJson } from "#base/secret";
+import { revealedJson, SECRET_MASK } from "#base/secret";
 import type { StetConfiguration } from "./configuration.ts";
 import { toConfiguration } from "./configuration.ts";
 import { ConfigurationError } from "./configuration-error.ts";
@@ -174,9 +174,9 @@ function omit(settings: readonly Setting[], { omits }: ConfigurationSources) {
  * node would then use the asterisks as the secret.
  */
 function noticesOfHidden(used: ReadonlyMap<string, Setting>): ConfigurationNotice[] {
-  const text = `has ${HIDDEN}, which --dump-config prints for a secret: put the secret there`;
+  const text = `has ${SECRET_MASK}, which --dump-config prints for a secret: put the secret there`;
   return [...used.values()]
-    .filter(({ value }) => JSON.stringify(value)?.includes(HIDDEN))
+    .filter(({ value }) => JSON.stringify(value)?.includes(SECRET_MASK))
     .map(({ key }) => ({ level: "warn", key, message: `"${key}" ${text}` }));
 }
 

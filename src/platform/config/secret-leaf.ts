@@ -2,7 +2,7 @@
  * Codecs for settings that are or contain secrets. Their values print as `***`, in `--dump-config`
  * and everywhere else, and no error quotes them.
  */
-import { HIDDEN, maskAddress, Secret } from "#base/secret";
+import { maskAddress, SECRET_MASK, Secret } from "#base/secret";
 import { acceptedBy, type Leaf, leaf, text, textMap, texts } from "./leaf.ts";
 import { ValueError } from "./value-error.ts";
 
@@ -23,7 +23,7 @@ export function secretHeaders(): Leaf<Readonly<Record<string, Secret>>> {
     (headers) =>
       mapValues(
         headers,
-        (value, name) => new Secret(value, name === CLUSTER_NAME_HEADER ? value : HIDDEN),
+        (value, name) => new Secret(value, name === CLUSTER_NAME_HEADER ? value : SECRET_MASK),
       ),
     (headers) => mapValues(headers, (value) => `${value}`),
   );
@@ -34,7 +34,7 @@ export function secretAddress(address: Leaf<string> = text()): Leaf<Secret> {
   // Mask everything up to the last `@`: users omit a proxy's scheme, and leave slashes in passwords
   // unescaped.
   const mask = (value: string) =>
-    maskAddress(value.replace(/^([\w+.-]+:\/\/)?.*@/s, `$1${HIDDEN}@`));
+    maskAddress(value.replace(/^([\w+.-]+:\/\/)?.*@/s, `$1${SECRET_MASK}@`));
   return guarded(address, (value) => new Secret(value, mask(value)), String);
 }
 
@@ -42,7 +42,7 @@ export function secretAddress(address: Leaf<string> = text()): Leaf<Secret> {
 export function secretCommand(): Leaf<readonly Secret[]> {
   return guarded(
     texts("words"),
-    (words) => words.map((word, index) => new Secret(word, index === 0 ? word : HIDDEN)),
+    (words) => words.map((word, index) => new Secret(word, index === 0 ? word : SECRET_MASK)),
     (words) => words.map(String),
   );
 }
@@ -55,7 +55,7 @@ function guarded<Plain, Guarded>(
   const accepted = acceptedBy(plain);
   const parse = (value: unknown): Guarded => {
     const parsed = plain.safeParse(value);
-    if (!parsed.success) throw new ValueError(accepted, value === "" ? value : HIDDEN);
+    if (!parsed.success) throw new ValueError(accepted, value === "" ? value : SECRET_MASK);
     return guard(parsed.data);
   };
   return leaf(accepted, parse, print);

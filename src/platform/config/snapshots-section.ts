@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { HIDDEN, maskAddress } from "#base/secret";
+import { maskAddress, SECRET_MASK } from "#base/secret";
 import { choice, decimal, duration, integer, leaf, text, toggle } from "./leaf.ts";
 import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
@@ -15,7 +15,7 @@ export const STORE_URLS =
 export function maskDestination(text: string): string {
   const [container = ""] = /^az:\/\/[\w-]+@(?=[^/@]+\.core\.windows\.net)/.exec(text) ?? [];
   const rest = maskAddress(text.slice(container.length));
-  return container + rest.replace(/(AccountKey|SharedAccessSignature)=.*/is, `$1=${HIDDEN}`);
+  return container + rest.replace(/(AccountKey|SharedAccessSignature)=.*/is, `$1=${SECRET_MASK}`);
 }
 
 const retryPolicy = z.strictObject({

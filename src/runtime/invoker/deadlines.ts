@@ -1,5 +1,5 @@
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
-import { Heap, NO_PLACE } from "#base/heap";
+import { Heap, NO_HEAP_INDEX } from "#base/heap";
 
 /** An object with at most one deadline. Only `Deadlines` writes `dueMs` and `heapIndex`. */
 export interface Deadline {
@@ -12,14 +12,14 @@ export interface Deadline {
 }
 
 /** `heapIndex` of a deadline that is not scheduled. */
-export const NOT_SCHEDULED = NO_PLACE;
+export const NOT_SCHEDULED = NO_HEAP_INDEX;
 
 class DeadlineHeap extends Heap<Deadline> {
   protected override isBefore(left: Deadline, right: Deadline): boolean {
     return left.dueMs < right.dueMs;
   }
 
-  protected override notePlace(item: Deadline, place: number): void {
+  protected override onIndexChanged(item: Deadline, place: number): void {
     item.heapIndex = place;
   }
 }

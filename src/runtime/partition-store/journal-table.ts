@@ -1,4 +1,4 @@
-import { BRIEF_BYTES_MAX } from "#base/brief-bytes";
+import { POOLED_BYTES_MAX } from "#base/brief-bytes";
 import { copyBytes } from "#base/copy-bytes";
 import { decode, encodeShared } from "#base/wire-codec";
 import { type InvocationId, isNotificationType, type JournalEntry } from "#core/model/index";
@@ -383,7 +383,7 @@ interface StoredJournal {
  */
 function withOwnMemory(entry: JournalEntry): JournalEntry {
   const { body } = entry;
-  const isShared = body.length <= BRIEF_BYTES_MAX;
+  const isShared = body.length <= POOLED_BYTES_MAX;
   return isShared ? { ...entry, body: copyBytes(body, 0, body.length) } : entry;
 }
 

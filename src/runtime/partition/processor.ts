@@ -254,8 +254,8 @@ export class PartitionProcessor implements StateMachine {
   }
 
   /** Called by the log when it accepts proposals again. */
-  onRoom(): void {
-    this.#leader?.onRoom();
+  onCapacity(): void {
+    this.#leader?.onCapacity();
   }
 
   /** Takes a diverged replica out of use: it no longer leads, and waits to be replaced. */
@@ -295,7 +295,7 @@ export class PartitionProcessor implements StateMachine {
     this.#options.services.changes.tellUnknown();
   }
 
-  onSetBack(lastIndex: number): Promise<void> {
+  onRollback(lastIndex: number): Promise<void> {
     return this.#store.noteSetBack(lastIndex, this.#options.services.clock.nowMs());
   }
 
@@ -318,7 +318,7 @@ export class PartitionProcessor implements StateMachine {
     const payloadBytes = payloadBytesOf(command);
     // Avoid encoding a large record that the log would refuse. For a small record, the log itself
     // reports the reason for a refusal.
-    if (payloadBytes > LARGE_BYTES && !log.hasRoom(payloadBytes)) return "overloaded";
+    if (payloadBytes > LARGE_BYTES && !log.hasCapacity(payloadBytes)) return "overloaded";
     // Use the wall clock as it is, even if it has jumped back. Due times are compared with times
     // that callers and timers take from the same clock, and a delay must not get shorter.
     const record: LogRecord = { timeMs: this.#options.services.clock.nowMs(), command };

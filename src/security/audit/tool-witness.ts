@@ -1,5 +1,5 @@
 import { Socket } from "node:net";
-import type { ToolCall, ToolWitness } from "#cluster";
+import type { ToolCall, ToolCallAuditor } from "#cluster";
 import { readFacts } from "#platform/listener/connection-facts";
 import type { Identity } from "#security/auth/identity";
 import type { FindHolder } from "#security/tls/tool-roles";
@@ -11,7 +11,7 @@ import { factsOfTool } from "./tool-facts.ts";
 const ANYONE: Identity = { name: "anyone", proof: "open", roles: ["admin"] };
 
 /** Records the requests that commands send directly to the node port, bypassing the admin API. */
-export function toolWitness(log: AuditLog, findHolder: FindHolder): ToolWitness {
+export function toolWitness(log: AuditLog, findHolder: FindHolder): ToolCallAuditor {
   const identityOf = (connection: ToolCall["connection"]): Identity | undefined => {
     const holder = findHolder(connection);
     return holder && { name: holder.name, proof: "certificate", roles: holder.roles };

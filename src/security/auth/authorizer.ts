@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
-import { OccasionalLog } from "#base/occasional-log";
-import { isForAnyone, type Operation } from "#base/operation";
+import { ThrottledLog } from "#base/occasional-log";
+import { isPublicOperation, type Operation } from "#base/operation";
 import { type ErrorCode, ServerError } from "#core/errors/index";
 import { rightsFor } from "#security/permissions/grants";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
@@ -57,12 +57,12 @@ const ANYONE: Proven = { name: "anyone", proof: "open", roles: ["admin"], expire
 export class Authorizer {
   readonly #options: AuthorizerOptions;
   /** Logs refusals at a limited rate, since anyone can cause any number of them. */
-  readonly #refusals: OccasionalLog;
+  readonly #refusals: ThrottledLog;
   readonly #rates: RequestRates;
 
   constructor(options: AuthorizerOptions) {
     this.#options = options;
-    this.#refusals = new OccasionalLog(options.clock, options.logger);
+    this.#refusals = new ThrottledLog(options.clock, options.logger);
     this.#rates = new RequestRates(options.clock);
   }
 
@@ -128,7 +128,7 @@ export class Authorizer {
   }
 
   #isOpen(operation: Operation): boolean {
-    return !this.#options.isProtected() || isForAnyone(operation);
+    return !this.#options.isProtected() || isPublicOperation(operation);
   }
 
   #letIn(operation: Operation, credentials: Credentials, identity: Proven): Proven {

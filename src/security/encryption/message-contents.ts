@@ -1,5 +1,5 @@
 /** Replaces the user contents in messages of the service protocol. */
-import { BRIEF_BYTES_MAX, briefBytes } from "#base/brief-bytes";
+import { POOLED_BYTES_MAX, pooledBytes } from "#base/brief-bytes";
 import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
 import {
@@ -89,8 +89,8 @@ export function changeContents(
  * its own buffer.
  */
 function finish(): Uint8Array {
-  if (writer.length > BRIEF_BYTES_MAX) return writer.finish();
-  const bytes = briefBytes(writer.length);
+  if (writer.length > POOLED_BYTES_MAX) return writer.finish();
+  const bytes = pooledBytes(writer.length);
   bytes.set(writer.written);
   return bytes;
 }

@@ -27,7 +27,7 @@ import { z } from "zod";
 import type { Clock } from "#base/clock";
 import { decodeText } from "#base/decode-text";
 import type { Logger } from "#base/logger";
-import { OccasionalLog } from "#base/occasional-log";
+import { ThrottledLog } from "#base/occasional-log";
 import { ServerError } from "#core/errors/index";
 import { shorten } from "./claims.ts";
 import { proofWith, standardDeviceAnswer } from "./dialects.ts";
@@ -106,12 +106,12 @@ const REASON_LENGTH_MAX = 600;
 export class SignInService {
   readonly #options: SignInServiceOptions;
   /** Logs failures at a limited rate, since anyone can cause any number of them. */
-  readonly #failures: OccasionalLog;
+  readonly #failures: ThrottledLog;
   #busyCount = 0;
 
   constructor(options: SignInServiceOptions) {
     this.#options = options;
-    this.#failures = new OccasionalLog(options.clock, options.logger);
+    this.#failures = new ThrottledLog(options.clock, options.logger);
   }
 
   /** Providers at which people can sign in. */

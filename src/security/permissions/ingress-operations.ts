@@ -1,4 +1,4 @@
-import { change, type Operation, type OperationFacts, read, readPayloads } from "#base/operation";
+import { change, type Operation, type OperationSpec, read, readPayloads } from "#base/operation";
 
 const TABLE = {
   call: change(
@@ -35,7 +35,7 @@ export const INGRESS_OPERATIONS = Object.fromEntries(
   }),
 ) as Readonly<Record<IngressOperationName, Operation>>;
 
-function ofStreams(name: string, facts: OperationFacts): Operation {
+function ofStreams(name: string, facts: OperationSpec): Operation {
   return { port: "ingress", name, ...facts, keepsLimits: true };
 }
 

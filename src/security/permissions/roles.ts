@@ -1,4 +1,4 @@
-import type { Operation, OperationPort, Subject } from "#base/operation";
+import type { Operation, OperationPort, OperationSubject } from "#base/operation";
 import { ROLE_NAMES, type Role } from "#core/model/role-names";
 
 /** The permissions of a role. */
@@ -7,9 +7,9 @@ interface RoleFacts {
   readonly text: string;
   /** Whether the role sees payloads: the inputs, state and results of handlers. */
   readonly seesPayloads: boolean;
-  readonly changes: readonly Subject[] | "everything";
+  readonly changes: readonly OperationSubject[] | "everything";
   /** The only subjects that the role may read. If omitted, it is not restricted by subject. */
-  readonly reads?: readonly Subject[];
+  readonly reads?: readonly OperationSubject[];
   /** The only port on which the role is valid. If omitted, it is valid on all ports. */
   readonly port?: OperationPort;
 }

@@ -1,5 +1,5 @@
 import type { PeerCertificate, TLSSocket } from "node:tls";
-import type { Trust } from "#cluster";
+import type { ConnectionTrust } from "#cluster";
 import type { RolesByName } from "#core/model/role-names";
 import { rolesIn } from "#security/permissions/certificate-roles";
 import { matchRights } from "#security/permissions/grants";
@@ -12,7 +12,7 @@ import { namesOf, SERVER_PURPOSE } from "./trust.ts";
  * give it a further role.
  */
 export function createPersonNames(
-  trustIn: (certificate: PeerCertificate) => Trust,
+  trustIn: (certificate: PeerCertificate) => ConnectionTrust,
   rolesByName: RolesByName,
 ) {
   return (connection: TLSSocket): readonly string[] | undefined => {

@@ -1,6 +1,6 @@
 import type { PeerCertificate } from "node:tls";
 import { fitsPattern } from "#base/fits-pattern";
-import type { Trust } from "#cluster";
+import type { ConnectionTrust } from "#cluster";
 import { rolesIn } from "#security/permissions/certificate-roles";
 
 /** Names that certificates may have; `*` stands for any text. */
@@ -19,7 +19,9 @@ export const SERVER_PURPOSE = "1.3.6.1.5.5.7.3.1";
  * Returns a function that classifies a certificate from a trusted authority as a node's or a
  * tool's, or refuses it.
  */
-export function createTrust(allowed: AllowedNames): (certificate: PeerCertificate) => Trust {
+export function createTrust(
+  allowed: AllowedNames,
+): (certificate: PeerCertificate) => ConnectionTrust {
   const { nodes, tools } = allowed;
   // A tool's exact name takes precedence over a node pattern that matches it.
   const namedTools = tools.filter((name) => !name.includes("*") && !nodes.includes(name));

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import type { Conditions } from "#core/conditions/condition-table";
 import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";
@@ -16,7 +16,7 @@ const CALL =
 
 const reported = new Set<string>();
 const conditions: Conditions = {
-  ...UNHEARD_CONDITIONS,
+  ...NOOP_CONDITIONS,
   report: (code, subject) => void reported.add(`${code} ${subject?.setting}`),
 };
 const clients: RawClient[] = [];

@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { systemScheduler } from "#async/timers";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import type { Logger } from "#base/logger";
-import { type Callers, SERVICES, type ServiceName } from "#base/service-table";
+import { type AllowedCallers, SERVICES, type ServiceName } from "#base/service-table";
 import { systemClock, systemRandom } from "#cluster";
 import { type RunningNode, startNode } from "#node/node";
 import { systemWorld } from "#node/system-world";
@@ -26,7 +26,7 @@ const ON_DEMAND: ReadonlySet<string> = new Set([
 ]);
 
 /** Names of the services that are for somebody; `test/tidy/surface.txt` has them for review. */
-function servicesFor(callers: Callers): readonly string[] {
+function servicesFor(callers: AllowedCallers): readonly string[] {
   const rows = [...SERVICES.values()].filter((service) => service.callers === callers);
   return rows.map(({ name }) => name).filter((name) => !isPassedOn(name) && !ON_DEMAND.has(name));
 }
@@ -78,7 +78,7 @@ beforeAll(async () => {
     configuration,
     logger,
     metrics: createMetrics({ clusterName: "c", nodeName: "n1", version: "1" }),
-    conditions: UNHEARD_CONDITIONS,
+    conditions: NOOP_CONDITIONS,
     world: {
       ...systemWorld,
       cluster: { createTransport: async (options) => new NotingTransport(options) },

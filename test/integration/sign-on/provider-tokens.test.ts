@@ -1,7 +1,7 @@
 import { decodeJwt } from "jose";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { ALL_ROUTES } from "#api/admin/index";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import { Secret } from "#base/secret";
 import type { Conditions } from "#core/conditions/condition-table";
 import {
@@ -22,7 +22,7 @@ let provider: LocalIdentityProvider;
 let clock: FakeClock;
 const reported = new Set<string>();
 const conditions: Conditions = {
-  ...UNHEARD_CONDITIONS,
+  ...NOOP_CONDITIONS,
   report: (_code, { setting = "", detail } = {}) => void reported.add(`${setting}: ${detail}`),
   clear: () => reported.clear(),
 };

@@ -1,4 +1,4 @@
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import { Secret } from "#base/secret";
 import { CLIENT, type LocalIdentityProvider } from "#fixtures/identity-provider";
 import { loadConfiguration } from "#platform/config/index";
@@ -12,7 +12,7 @@ export const DIRECT = { proxies: new ProxyRules({}), trustSystem: () => undefine
 export const QUIETLY = {
   wayOut: DIRECT,
   logger: SILENT_LOGGER,
-  conditions: UNHEARD_CONDITIONS,
+  conditions: NOOP_CONDITIONS,
   allowsGrants: () => true,
 } as const;
 

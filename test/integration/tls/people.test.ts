@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import { AdminClient } from "#cli/admin/admin-client";
 import { portTls } from "#node/ports/port-tls";
 import type { StetConfiguration } from "#platform/config/index";
@@ -42,7 +42,7 @@ beforeEach(async () => {
     },
     refreshIntervalMs: 60_000,
     logger: new FakeLogger(),
-    conditions: UNHEARD_CONDITIONS,
+    conditions: NOOP_CONDITIONS,
   });
   nowMs = Date.now();
   const people = knownCertificates(certificateRoles, { nowMs: () => nowMs, monotonicMs: () => 0 });

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import { portTls } from "#node/ports/port-tls";
 import type { StetConfiguration } from "#platform/config/index";
 import { HttpServer } from "#platform/listener/http-server";
@@ -40,7 +40,7 @@ beforeEach(async () => {
     },
     refreshIntervalMs: 60_000,
     logger: new FakeLogger(),
-    conditions: UNHEARD_CONDITIONS,
+    conditions: NOOP_CONDITIONS,
   });
   server = await new TestIngress({
     openTls: () => portTls({ configuration, certificates }, "ingress"),

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { backgroundScheduler } from "#async/timers";
 import type { Scheduler } from "#base/clock";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import { systemClock } from "#cluster";
 import { openTracer } from "#connectors/tracing/tracer";
 import type { InvocationId } from "#core/model/index";
@@ -74,7 +74,7 @@ async function open(endpoint: string, environment: Record<string, string> = {}, 
       isTerminal: false,
     }),
     conditions: {
-      ...UNHEARD_CONDITIONS,
+      ...NOOP_CONDITIONS,
       replace: (_, [finding]) => void problems.push(finding?.detail),
     },
     counters: {

@@ -14,7 +14,7 @@ import {
   type SnapshotHandler,
   type SnapshotTarget,
 } from "#transport";
-import { callerOf, refusalOf } from "../../../cluster/transport/callers.ts";
+import { callerOf, refusalOfCaller } from "../../../cluster/transport/callers.ts";
 import type { SimNetwork } from "../sim-network.ts";
 import { SimTransport } from "../sim-transport.ts";
 import type { SimProcess, SimWorld } from "../sim-world.ts";
@@ -130,7 +130,7 @@ export class SimNodeTransport implements NodeTransport {
       if (this.#isClosed) throw new ClusterError("CLUSTER_CLOSED", "The node stops");
       const identity = this.#place.switchboard.get(from)?.identity;
       const nodeId = identity?.nodeId ?? 0;
-      const refusal = identity && row && refusalOf(row, callerOf(identity));
+      const refusal = identity && row && refusalOfCaller(row, callerOf(identity));
       if (refusal !== undefined) throw refusal;
       try {
         return (await handler(payload, nodeId, incoming)).slice();

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import { NEWEST_FORMAT } from "#core/records/formats";
 import { openAudit } from "#node/features/audit";
 import { FAKE_CLOCK, FakeLogger } from "../api/ingress/support.ts";
@@ -22,7 +22,7 @@ function isOn({ format = NEWEST_FORMAT, isEnabled, isProtected = true }: Situati
   const audit = { isEnabled, retentionMs: 1_000, bytesMax: 1_000 };
   const configuration = { audit, tls: { allowedNames: { nodes: [], tools: [] }, toolRoles: {} } };
   const logger = Object.assign(new FakeLogger(), { child: () => new FakeLogger() });
-  const options = { configuration, world, logger, conditions: UNHEARD_CONDITIONS };
+  const options = { configuration, world, logger, conditions: NOOP_CONDITIONS };
   const cluster = { format, membership: { self: { nodeId: 1 } }, transport: {} };
   const host = { partitionOfKey: () => 0, requestByPartitionKey: async () => undefined };
   const access = { tokens: { isProtected }, authenticators: [] };

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import type { NodeOptions } from "#node/options";
 import {
   findOpenPorts,
@@ -63,7 +63,7 @@ test.each([
 ])("with %j and a closed admin port (%s), the open ingress is %j", (flags, isClosed, expected) => {
   const found: unknown[] = [];
   const replace = (_: string, findings: readonly unknown[]) => void found.push(...findings);
-  const conditions = { ...UNHEARD_CONDITIONS, replace };
+  const conditions = { ...NOOP_CONDITIONS, replace };
   reportOpenIngress({ configuration: configure(flags), conditions }, isClosed);
   expect(found).toEqual(expected);
 });

@@ -2,7 +2,7 @@
  * Reports the client's rights, from which the console decides which buttons to show. The routes
  * behind the buttons do their own checks.
  */
-import type { Subject } from "#base/operation";
+import type { OperationSubject } from "#base/operation";
 import type { DeploymentRights } from "#core/api-types/overview";
 import { mayUse } from "#security/permissions/roles";
 import { route } from "../route.ts";
@@ -21,7 +21,7 @@ export const getDeploymentRights = route({
 
   handle({ identity: { roles, limits } }) {
     const isUnlimited = limits === undefined;
-    const changes = (subject: Subject) =>
+    const changes = (subject: OperationSubject) =>
       isUnlimited &&
       mayUse(roles, { port: "admin", access: "change", subject, name: "", text: "" });
     const json: DeploymentRights = {

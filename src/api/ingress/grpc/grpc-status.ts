@@ -1,5 +1,5 @@
 /** Builds the trailers that end a gRPC call: status, message and machine-readable details. */
-import { encodeLone } from "#base/lone-codec";
+import { encodeUnprefixed } from "#base/lone-codec";
 import { bytes, field, message, pair, repeated, string, uint } from "#base/wire-codec";
 import { ERRORS, type ErrorCode, grpcStatusOf } from "#core/errors/index";
 import { type Failure, type InvocationId, RETRY_AFTER } from "#core/model/index";
@@ -124,13 +124,13 @@ function trailersOf(
   const detailsBytesMax = ((TRAILERS_BYTES_MAX - encoded.length) * 3) / 4;
   const roomBytes = detailsBytesMax - Buffer.byteLength(message) - ENVELOPE_BYTES;
   const fitting = { ...info, metadata: entriesWithin(roomBytes, info.metadata) };
-  const details = [detailOf("ErrorInfo", encodeLone(errorInfoCodec, fitting))];
+  const details = [detailOf("ErrorInfo", encodeUnprefixed(errorInfoCodec, fitting))];
   const seconds = findHeader(headers, RETRY_AFTER);
   if (seconds !== undefined) {
     const retryDelay = { seconds: Number(seconds) };
-    details.push(detailOf("RetryInfo", encodeLone(retryInfoCodec, { retryDelay })));
+    details.push(detailOf("RetryInfo", encodeUnprefixed(retryInfoCodec, { retryDelay })));
   }
-  const status = encodeLone(statusCodec, { code, message, details });
+  const status = encodeUnprefixed(statusCodec, { code, message, details });
   return [
     "grpc-status",
     String(code),

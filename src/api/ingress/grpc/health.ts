@@ -1,6 +1,6 @@
 /** Implements `grpc.health.v1.Health` for load balancers and probes. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { decodeLone, encodeLone } from "#base/lone-codec";
+import { decodeUnprefixed, encodeUnprefixed } from "#base/lone-codec";
 import { field, message, optional, string, uint } from "#base/wire-codec";
 import { serviceNotFound } from "#runtime/submit/ingress-error";
 import { shuttingDown } from "#runtime/submit/routing-failure";
@@ -27,9 +27,9 @@ const responseCodec = message<{ status: number }>({ status: field(1, uint) });
  * @throws IngressError for an unknown service
  */
 export function checkHealth(received: Uint8Array, { stopping, ...known }: Watched): Uint8Array {
-  const { service = "" } = readSent(() => decodeLone(requestCodec, received));
+  const { service = "" } = readSent(() => decodeUnprefixed(requestCodec, received));
   if (!isKnown(service, known)) throw serviceNotFound(service);
-  return encodeLone(responseCodec, { status: stopping.aborted ? NOT_SERVING : SERVING });
+  return encodeUnprefixed(responseCodec, { status: stopping.aborted ? NOT_SERVING : SERVING });
 }
 
 /**
@@ -44,17 +44,17 @@ export async function* watchHealth(
 ): AsyncGenerator<Uint8Array> {
   const first = await messages.next();
   if (first.done === true) return;
-  const { service = "" } = readSent(() => decodeLone(requestCodec, first.value));
+  const { service = "" } = readSent(() => decodeUnprefixed(requestCodec, first.value));
   const isOver = AbortSignal.any([signal, stopping]);
   let told: number | undefined;
   while (!isOver.aborted) {
     const status = isKnown(service, known) ? SERVING : SERVICE_UNKNOWN;
-    if (status !== told) yield encodeLone(responseCodec, { status });
+    if (status !== told) yield encodeUnprefixed(responseCodec, { status });
     told = status;
     // An abort only ends the sleep early, so ignore its error.
     await sleep(WATCH_MS, undefined, { signal: isOver }).catch(() => {});
   }
-  yield encodeLone(responseCodec, { status: NOT_SERVING });
+  yield encodeUnprefixed(responseCodec, { status: NOT_SERVING });
   throw shuttingDown();
 }
 

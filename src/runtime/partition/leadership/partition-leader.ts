@@ -227,7 +227,7 @@ export class PartitionLeader implements InvokerHost {
   }
 
   /** Called when the log accepts proposals again. Retries the proposals that it refused. */
-  onRoom(): void {
+  onCapacity(): void {
     this.#room.retry();
   }
 

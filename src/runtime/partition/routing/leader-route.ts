@@ -160,7 +160,7 @@ export class LeaderRoute {
     const { partitionId, callBytes } = task;
     const { directory } = this.#options;
     if (callBytes === undefined) return directory.wait(partitionId, delayMs);
-    if (isNew && !this.#waits.hasRoom(partitionId)) throw unavailable(task);
+    if (isNew && !this.#waits.hasCapacity(partitionId)) throw unavailable(task);
     return this.#waits.hold(partitionId, callBytes, directory.wait(partitionId, delayMs));
   }
 

@@ -31,7 +31,7 @@ export class LeaderWaits {
   }
 
   /** True if a further call may begin to wait. */
-  hasRoom(partitionId: number): boolean {
+  hasCapacity(partitionId: number): boolean {
     const { bytes, firstAtMs, lastAtMs } = this.#waitingFor(partitionId);
     const isFull = lastAtMs - firstAtMs > ELECTION_MS && bytes >= PARTITION_BYTES_MAX;
     return !isFull && this.#bytes < NODE_BYTES_MAX;

@@ -69,7 +69,7 @@ export class CountingMachine implements StateMachine {
     this.leadership = change;
   }
 
-  async onSetBack(lastIndex: number): Promise<void> {
+  async onRollback(lastIndex: number): Promise<void> {
     this.setBacks.push(lastIndex);
   }
 

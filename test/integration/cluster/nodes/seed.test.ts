@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { type Conditions, UNHEARD_CONDITIONS } from "#base/conditions";
+import { type Conditions, NOOP_CONDITIONS } from "#base/conditions";
 import type { ClusterOptions, ClusterSeed, PartitionSeed, SeedSource } from "#cluster";
 import { openRocksDbEngine, WriteBatch } from "#engine";
 import { CountingMachine } from "./counting-machine.ts";
@@ -260,7 +260,7 @@ test("other nodes wait for one that still reads the images", async () => {
   const [first, second] = harness.add("n1", "n2") as [TestNode, TestNode];
   const waits = Promise.withResolvers<void>();
   const conditions: Conditions = {
-    ...UNHEARD_CONDITIONS,
+    ...NOOP_CONDITIONS,
     report: (_code, finding) => {
       if (finding?.detail?.includes('"n2" is to create the cluster')) waits.resolve();
     },
@@ -283,7 +283,7 @@ test("a node tells those that wait for it that it restores, so that they do not 
   const [first, second] = harness.add("n1", "n2") as [TestNode, TestNode];
   const waits = Promise.withResolvers<void>();
   const conditions: Conditions = {
-    ...UNHEARD_CONDITIONS,
+    ...NOOP_CONDITIONS,
     report: (_code, finding) => {
       if (finding?.detail?.includes("Restores the cluster")) waits.resolve();
     },

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { backupHealthOf, reportBackups } from "#backup/backups/watch-backups";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import type { BackupStatus, BackupSummary } from "#core/api-types/backups";
 
 const nowMs = Date.parse("2026-01-31T12:00:00Z");
@@ -22,8 +22,8 @@ test.each([
   [{ archive: { waitingSince: ago(63) } }, ["BACKUP_LATE"]],
 ])("%j has the conditions %j", (fields, expected) => {
   const codes: string[] = [];
-  const conditions: typeof UNHEARD_CONDITIONS = {
-    ...UNHEARD_CONDITIONS,
+  const conditions: typeof NOOP_CONDITIONS = {
+    ...NOOP_CONDITIONS,
     replace: (code, findings) => void codes.push(...findings.map(() => code)),
   };
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { Heap, IndexedHeap, NO_PLACE } from "#base/heap";
+import { Heap, IndexedHeap, NO_HEAP_INDEX } from "#base/heap";
 
 interface Item {
   key: number;
@@ -12,7 +12,7 @@ class ItemHeap extends Heap<Item> {
     return left.key < right.key;
   }
 
-  protected override notePlace(item: Item, place: number): void {
+  protected override onIndexChanged(item: Item, place: number): void {
     item.place = place;
   }
 }
@@ -31,7 +31,7 @@ describe("a heap", () => {
       for (const { what, key, which } of steps) {
         const item = what === "remove first" ? heap.first : list[which % list.length];
         if (what === "add") {
-          const added = { key, place: NO_PLACE };
+          const added = { key, place: NO_HEAP_INDEX };
           list.push(added);
           heap.add(added);
         } else if (item !== undefined && what === "move") {
@@ -40,14 +40,14 @@ describe("a heap", () => {
         } else if (item !== undefined) {
           heap.removeAt(item.place);
           list = list.filter((other) => other !== item);
-          expect(item.place).toBe(NO_PLACE);
+          expect(item.place).toBe(NO_HEAP_INDEX);
         }
         expect(heap.first?.key).toBe(list.map((each) => each.key).sort((a, b) => a - b)[0]);
         expect(list.every((each) => heap.items[each.place] === each)).toBe(true);
         expect(heap.size).toBe(list.length);
       }
       heap.clear();
-      expect(list.every(({ place }) => place === NO_PLACE)).toBe(true);
+      expect(list.every(({ place }) => place === NO_HEAP_INDEX)).toBe(true);
       expect(heap.first).toBeUndefined();
     });
     fc.assert(property, { numRuns: 500 });

@@ -1,6 +1,12 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { layOutJson, parseJsonAround, printJson, readJsonText, splitObject } from "#base/json-text";
+import {
+  layOutJson,
+  parseJsonKeepingText,
+  printJson,
+  readJsonText,
+  splitObject,
+} from "#base/json-text";
 
 /** What doubles, and objects of JavaScript, cannot hold. */
 const EXACT =
@@ -21,7 +27,7 @@ test("texts within a value are printed as they were written", () => {
 test("parts of a value stay as they were written", () => {
   const list = `{"all": [ {"json":${EXACT} , "times":1}, {"times":2}, 3 ], "json":"x"}`;
 
-  const parsed = parseJsonAround(list, ["all", "*", "json"]);
+  const parsed = parseJsonKeepingText(list, ["all", "*", "json"]);
 
   expect(parsed).toEqual({
     all: [{ json: readJsonText(EXACT), times: 1 }, { times: 2 }, 3],

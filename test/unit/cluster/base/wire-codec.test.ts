@@ -8,10 +8,10 @@ import {
   encodeShared,
   encodeTagged,
   field,
-  lasting,
-  lastingVariant,
   message,
   optional,
+  preservingMessage,
+  preservingVariant,
   string,
   uint,
   union,
@@ -48,16 +48,19 @@ describe("a message that lasts", () => {
     readonly shape: Shape;
     readonly weight?: number | undefined;
   }
-  const older = lasting<Omit<Box, "weight">>({
+  const older = preservingMessage<Omit<Box, "weight">>({
     name: field(1, string),
-    shape: field(2, union<Shape>({ round: lastingVariant(1, { size: field(1, uint) } as never) })),
+    shape: field(
+      2,
+      union<Shape>({ round: preservingVariant(1, { size: field(1, uint) } as never) }),
+    ),
   });
-  const newer = lasting<Box>({
+  const newer = preservingMessage<Box>({
     name: field(1, string),
     shape: field(
       2,
       union<Shape>({
-        round: lastingVariant(1, { size: field(1, uint), colour: optional(9, string) } as never),
+        round: preservingVariant(1, { size: field(1, uint), colour: optional(9, string) } as never),
       }),
     ),
     weight: optional(3, uint),

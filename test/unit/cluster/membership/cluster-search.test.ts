@@ -3,14 +3,17 @@ import { describe, expect, test } from "vitest";
 
 import type { Clock, Scheduler } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import type { LogFields, Logger } from "#base/logger";
-import { ClusterSigns } from "../../../../cluster/formation/cluster-signs.ts";
+import { ExistingClusterSigns } from "../../../../cluster/formation/cluster-signs.ts";
 import {
   ClusterSearch,
   type ClusterSearchOptions,
 } from "../../../../cluster/membership/cluster-search.ts";
-import { FounderChoice, type Provisioning } from "../../../../cluster/membership/founder-choice.ts";
+import {
+  FounderChoice,
+  type ProvisioningMode,
+} from "../../../../cluster/membership/founder-choice.ts";
 import type { NodeRegistration } from "../../../../cluster/membership/register-node.ts";
 
 const SEED = "http://node-1:5122";
@@ -19,7 +22,7 @@ const SEED = "http://node-1:5122";
 async function searchInVain(
   error: ClusterError,
   initializationMs: number,
-  provisioning: Provisioning = "never",
+  provisioning: ProvisioningMode = "never",
   options: Partial<ClusterSearchOptions> = {},
 ) {
   let nowMs = 0;
@@ -48,7 +51,7 @@ async function searchInVain(
     clock,
     scheduler,
     logger,
-    conditions: UNHEARD_CONDITIONS,
+    conditions: NOOP_CONDITIONS,
     initializationMs,
     nameTakenMs: 10_000,
     downMs: 1_500,
@@ -198,7 +201,7 @@ test.each([
 
 test("a node whose seed takes TLS only creates no cluster, even when it is asked to", async () => {
   const mute = new ClusterError("NODE_UNREACHABLE", "Ended", { details: { isMute: true } });
-  const signs = new ClusterSigns({ nowMs: () => 0, monotonicMs: () => 0 }, UNHEARD_CONDITIONS);
+  const signs = new ExistingClusterSigns({ nowMs: () => 0, monotonicMs: () => 0 }, NOOP_CONDITIONS);
 
   const { end, warnings } = await searchInVain(mute, 6_000, "on-request", { signs });
 

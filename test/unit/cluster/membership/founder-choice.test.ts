@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from "vitest";
 
 import {
-  type Candidate,
+  type FounderCandidate,
   FounderChoice,
-  type Provisioning,
+  type ProvisioningMode,
   readIntroduction,
 } from "../../../../cluster/membership/founder-choice.ts";
 
@@ -14,11 +14,14 @@ beforeEach(() => {
   nowMs = 1_000;
 });
 
-function candidate(nodeName: string, provisioning: Provisioning = "when-chosen"): Candidate {
+function candidate(
+  nodeName: string,
+  provisioning: ProvisioningMode = "when-chosen",
+): FounderCandidate {
   return { nodeName, directoryId: `of ${nodeName}`, address: `${nodeName}:5122`, provisioning };
 }
 
-function choiceOf(self: Candidate): FounderChoice {
+function choiceOf(self: FounderCandidate): FounderChoice {
   return new FounderChoice({ clock, silenceMs: 60_000, self: () => self });
 }
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { RawNode } from "#raft";
 import type { GroupMembers } from "../../../../cluster/multiraft/group-members.ts";
-import { LeaderLoss } from "../../../../cluster/multiraft/leader-loss.ts";
+import { LeaderLossCampaigner } from "../../../../cluster/multiraft/leader-loss.ts";
 import type { Replica } from "../../../../cluster/multiraft/replica.ts";
 import type { ReplicaHost } from "../../../../cluster/multiraft/replica-host.ts";
 
@@ -18,7 +18,7 @@ function tickOften(role: "leader" | "follower", alive: readonly number[]) {
   } as unknown as RawNode;
   const host = { limits: { electionTicks: ELECTION_TICKS } } as unknown as ReplicaHost;
   const members = { peers: [2, 3], isAlive: (id: number) => alive.includes(id) };
-  const loss = new LeaderLoss(host, {} as Replica, members as unknown as GroupMembers);
+  const loss = new LeaderLossCampaigner(host, {} as Replica, members as unknown as GroupMembers);
   for (let i = 0; i < 8 * ELECTION_TICKS; i++) loss.tick(node);
   return seen;
 }

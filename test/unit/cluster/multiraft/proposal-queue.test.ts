@@ -4,7 +4,7 @@ import type { Entry } from "#raft";
 import { ProposalQueue } from "../../../../cluster/multiraft/proposal-queue.ts";
 import type { RaftMetrics } from "../../../../cluster/multiraft/raft-metrics.ts";
 import type { ReplicaHost } from "../../../../cluster/multiraft/replica-host.ts";
-import { RoomWaiters } from "../../../../cluster/multiraft/room-waiters.ts";
+import { CapacityWaiters } from "../../../../cluster/multiraft/room-waiters.ts";
 
 const KIBIBYTE = 1024;
 const LARGE = 65 * KIBIBYTE;
@@ -22,7 +22,7 @@ class FakeHost {
   };
   /** What runs in the next turn of the event loop. */
   readonly deferred: (() => void)[] = [];
-  readonly roomWaiters = new RoomWaiters((run) => this.deferred.push(run));
+  readonly capacityWaiters = new CapacityWaiters((run) => this.deferred.push(run));
   readonly metrics: RaftMetrics;
   isAccepting = true;
   isDiskFull = false;
@@ -140,7 +140,7 @@ describe("a queue of proposals", () => {
   test("says once that there is room for what was refused, and to one group after the other", () => {
     const [first, second, third] = [queueOf("first"), queueOf("second"), queueOf("third")];
     for (const each of [first, second]) each.push(new Uint8Array(LARGE));
-    for (const each of [first, third]) expect(each.hasRoom(LARGE)).toBe(false);
+    for (const each of [first, third]) expect(each.hasCapacity(LARGE)).toBe(false);
 
     second.applied(entriesOf(KIBIBYTE));
     host.nextTurn();
@@ -158,10 +158,10 @@ describe("a queue of proposals", () => {
 
   test("tells those who wait when proposals are refused for another reason", () => {
     queue.push(new Uint8Array(LARGE));
-    queue.hasRoom(LARGE);
+    queue.hasCapacity(LARGE);
 
     host.isAccepting = false;
-    host.roomWaiters.offer();
+    host.capacityWaiters.offer();
     host.nextTurn();
 
     expect(calls).toEqual(["only"]);

@@ -20,7 +20,7 @@ function logOf(count: number, entryBytes: number) {
   for (const { index } of entries) {
     // The offset stands for the index.
     const location = { segment: 1, offset: index, bytes: entryBytes, batch: 1 };
-    log.place({ firstIndex: index, lastIndex: index, term: 1, location }, log.generation);
+    log.recordLocation({ firstIndex: index, lastIndex: index, term: 1, location }, log.generation);
   }
   return { log, reads };
 }

@@ -1,19 +1,19 @@
 import { expect, test } from "vitest";
 
-import { RoomWaiters } from "../../../../cluster/multiraft/room-waiters.ts";
+import { CapacityWaiters } from "../../../../cluster/multiraft/room-waiters.ts";
 
 test("a group that is refused again hears about the next free room, after the others", () => {
   const turns: (() => void)[] = [];
-  const waiters = new RoomWaiters((run) => void turns.push(run));
+  const waiters = new CapacityWaiters((run) => void turns.push(run));
   const heard: string[] = [];
   const greedy = {
-    isRoomFree: true,
-    useRoom: () => {
+    isCapacityFree: true,
+    useCapacity: () => {
       heard.push("greedy");
       waiters.add(greedy);
     },
   };
-  const modest = { isRoomFree: true, useRoom: () => void heard.push("modest") };
+  const modest = { isCapacityFree: true, useCapacity: () => void heard.push("modest") };
   waiters.add(greedy);
   waiters.add(modest);
 
@@ -27,13 +27,13 @@ test("a group that is refused again hears about the next free room, after the ot
 
 test("a group for which the room is too small keeps its place", () => {
   const turns: (() => void)[] = [];
-  const waiters = new RoomWaiters((run) => void turns.push(run));
+  const waiters = new CapacityWaiters((run) => void turns.push(run));
   const heard: string[] = [];
-  const large = { isRoomFree: false, useRoom: () => void heard.push("large") };
+  const large = { isCapacityFree: false, useCapacity: () => void heard.push("large") };
   waiters.add(large);
   waiters.offer();
   turns.shift()?.();
-  large.isRoomFree = true;
+  large.isCapacityFree = true;
 
   waiters.offer();
   turns.shift()?.();

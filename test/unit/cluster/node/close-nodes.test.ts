@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { EMPTY_CONF_STATE } from "#raft";
-import { findCloseNodes, type GroupMember } from "../../../../cluster/node/close-nodes.ts";
+import { findGroupPeerNodes, type GroupMember } from "../../../../cluster/node/close-nodes.ts";
 import { METADATA_GROUP } from "../../../../cluster/placement/replica-places.ts";
 
 const APPLIED_INDEX = 7;
@@ -21,14 +21,14 @@ test("all members of a partition are close, also those that come or go", () => {
   const before = { voters: [1, 2], learners: [3] };
   const after = { voters: [1, 4], votersOutgoing: [1, 5], learnersNext: [6] };
 
-  const nodes = findCloseNodes([memberOf(METADATA_GROUP + 4, before, after)]);
+  const nodes = findGroupPeerNodes([memberOf(METADATA_GROUP + 4, before, after)]);
 
   expect([...nodes].sort()).toEqual([1, 2, 3, 4, 5, 6]);
 });
 
 test("nodes that vote on the metadata are close to each other only", () => {
-  const voter = findCloseNodes([memberOf(METADATA_GROUP, { voters: [1, 2], learners: [3] })]);
-  const learner = findCloseNodes([memberOf(METADATA_GROUP, { voters: [2, 3], learners: [1] })]);
+  const voter = findGroupPeerNodes([memberOf(METADATA_GROUP, { voters: [1, 2], learners: [3] })]);
+  const learner = findGroupPeerNodes([memberOf(METADATA_GROUP, { voters: [2, 3], learners: [1] })]);
 
   expect([[...voter], [...learner]]).toEqual([[1, 2], []]);
 });

@@ -48,10 +48,10 @@ test("a leader is pinned while its partition has none; only a transfer needs one
 
 test("a partition is not put where its only copy is just leaving", async () => {
   const { partitions, table } = leaderless();
-  await partitions.place({ partitionId: 0, nodes: [2] });
+  await partitions.setPlacement({ partitionId: 0, nodes: [2] });
   const leaving = findPlacement(table(), 0)?.leaving;
   expect(leaving).toEqual([{ replicaId: 1, nodeId: 1 }]);
-  await expect(partitions.place({ partitionId: 0, nodes: [1] })).rejects.toMatchObject({
+  await expect(partitions.setPlacement({ partitionId: 0, nodes: [1] })).rejects.toMatchObject({
     code: "CONFLICT",
   });
   expect(findPlacement(table(), 0)?.leaving).toEqual(leaving);

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import type { NodeRecord, NodesDocument } from "../../../../cluster/membership/nodes-document.ts";
 import {
   type ControllerInput,
-  decide,
+  decidePlacement,
   type NodeHealth,
 } from "../../../../cluster/placement/decide.ts";
 import type { NodeReport, ReplicaReport } from "../../../../cluster/placement/node-report.ts";
@@ -105,23 +105,23 @@ function input(change: Partial<ControllerInput> = {}): ControllerInput {
 }
 
 function firstTable(): PlacementTable {
-  return decide(input()).table as PlacementTable;
+  return decidePlacement(input()).table as PlacementTable;
 }
 
 describe("the controller", () => {
   test("plans the first table when the expected nodes are there, or after a while", () => {
     const two = documentOf(record(1), record(2));
-    expect(decide(input({ nodes: two })).table).toBeUndefined();
-    const waited = decide(input({ nodes: two, ledForMs: 5_000 })).table;
+    expect(decidePlacement(input({ nodes: two })).table).toBeUndefined();
+    const waited = decidePlacement(input({ nodes: two, ledForMs: 5_000 })).table;
     expect(waited?.partitions.map(({ replicas }) => replicas.length)).toEqual([2, 2, 2]);
     expect(firstTable().partitions.map(({ replicas }) => replicas.length)).toEqual([3, 3, 3]);
     const nobody = documentOf(record(1, { roles: ["admin"] }));
-    expect(decide(input({ nodes: nobody, ledForMs: 9_000 })).table).toBeUndefined();
+    expect(decidePlacement(input({ nodes: nobody, ledForMs: 9_000 })).table).toBeUndefined();
   });
 
   test("leaves a cluster alone that is as it is to be", () => {
     const table = { ...firstTable(), version: 1 };
-    const decision = decide(
+    const decision = decidePlacement(
       input({ table, reports: reportsOf(table, [1, 2, 3]), isBalancing: true }),
     );
     expect(decision).toEqual({ table: undefined, nodes: undefined, transfers: [] });
@@ -134,16 +134,16 @@ describe("the controller", () => {
     const deadFor = (sinceMs: number) => (nodeId: number) =>
       nodeId === 3 ? { isAlive: false, sinceMs } : ALIVE;
     const nodes = documentOf(...four);
-    const patient = decide(input({ table, nodes, reports, health: deadFor(599_999) }));
+    const patient = decidePlacement(input({ table, nodes, reports, health: deadFor(599_999) }));
     const leavers = patient.table?.partitions.flatMap(({ leaving }) => leaving) ?? [];
     expect(leavers.every(({ nodeId }) => nodeId !== 3)).toBe(true);
-    const late = decide(input({ table, nodes, reports, health: deadFor(600_000) })).table;
+    const late = decidePlacement(input({ table, nodes, reports, health: deadFor(600_000) })).table;
     // Two at a time on the node that takes over.
     const moved = late?.partitions.filter(({ leaving }) => leaving.length > 0);
     expect(moved?.length).toBe(2);
     expect(moved?.[0]?.leaving).toEqual([{ replicaId: 3, nodeId: 3 }]);
     const given = documentOf(...four.slice(0, 2), record(3, { storageState: "gone" }), record(4));
-    const atOnce = decide(input({ table, nodes: given, reports, health: deadFor(1) }));
+    const atOnce = decidePlacement(input({ table, nodes: given, reports, health: deadFor(1) }));
     expect(atOnce.table?.partitions.some(({ leaving }) => leaving.length > 0)).toBe(true);
     expect(atOnce.nodes).toBeUndefined();
   });
@@ -152,7 +152,9 @@ describe("the controller", () => {
     const table = { ...firstTable(), version: 1 };
     const nodes = documentOf(record(1), record(2), record(3), record(9, { storageState: "gone" }));
     const decideWith = (voters: readonly number[]) =>
-      decide(input({ table, nodes, reports: withMetadata(reportsOf(table, [1, 2, 3]), voters) }));
+      decidePlacement(
+        input({ table, nodes, reports: withMetadata(reportsOf(table, [1, 2, 3]), voters) }),
+      );
     expect(decideWith([1, 2, 9]).nodes).toBeUndefined();
     const decision = decideWith([1, 2, 3]);
     expect(decision.nodes?.nodes.map(({ nodeId }) => nodeId)).toEqual([1, 2, 3]);
@@ -169,7 +171,8 @@ describe("the controller", () => {
     const table = { ...settled, partitions };
     const nodes = documentOf(record(1), record(2), record(3), record(4));
     const leavingAfter = (reports: readonly NodeReport[]) =>
-      (decide(input({ table, nodes, reports })).table ?? table).partitions[0]?.leaving.length;
+      (decidePlacement(input({ table, nodes, reports })).table ?? table).partitions[0]?.leaving
+        .length;
     const [one, two, three] = reportsOf(table, [1, 1, 1]) as [NodeReport, NodeReport, NodeReport];
     // One voter has not applied the end of the change, and would need the vote of the fourth.
     const late = {
@@ -186,25 +189,27 @@ describe("the controller", () => {
     const table = { ...firstTable(), version: 1 };
     const leaders = [1, 1, 1];
     const stopping = reportsOf(table, leaders, { 2: { isStopping: true } });
-    const toThree = decide(input({ table, reports: stopping, isBalancing: true })).transfers;
+    const toThree = decidePlacement(
+      input({ table, reports: stopping, isBalancing: true }),
+    ).transfers;
     expect(toThree.map(({ toNode }) => toNode)).toEqual([3]);
     const full = reportsOf(table, leaders, { 3: { storageState: "disk-full" } });
-    const toTwo = decide(input({ table, reports: full, isBalancing: true })).transfers;
+    const toTwo = decidePlacement(input({ table, reports: full, isBalancing: true })).transfers;
     expect(toTwo.map(({ toNode }) => toNode)).toEqual([2]);
     const reports = reportsOf(table, leaders);
     const back = (nodeId: number) => (nodeId === 1 ? ALIVE : { isAlive: true, sinceMs: 59_999 });
-    expect(decide(input({ table, reports, health: back, isBalancing: true })).transfers).toEqual(
-      [],
-    );
+    expect(
+      decidePlacement(input({ table, reports, health: back, isBalancing: true })).transfers,
+    ).toEqual([]);
     // Its health was looked at before it was asked.
     const silent = reports.filter(({ nodeId }) => nodeId !== 2);
-    const toHeard = decide(input({ table, reports: silent, isBalancing: true })).transfers;
+    const toHeard = decidePlacement(input({ table, reports: silent, isBalancing: true })).transfers;
     expect(toHeard.map(({ toNode }) => toNode)).toEqual([3]);
     const nodes = documentOf(record(1, { workerState: "draining" }), record(2), record(3));
-    const away = decide(input({ table, nodes, reports })).transfers;
+    const away = decidePlacement(input({ table, nodes, reports })).transfers;
     expect(away.map(({ fromNode }) => fromNode)).toEqual([1, 1, 1]);
     expect(new Set(away.map(({ toNode }) => toNode))).toEqual(new Set([2, 3]));
-    const elsewhere = decide(input({ table, nodes, reports: stopping })).transfers;
+    const elsewhere = decidePlacement(input({ table, nodes, reports: stopping })).transfers;
     expect(elsewhere.map(({ toNode }) => toNode)).toEqual([3, 3, 3]);
   });
 
@@ -221,7 +226,7 @@ describe("the controller", () => {
         members: first.replicas[0]?.members ?? [],
       })),
     };
-    const transfers = decide(
+    const transfers = decidePlacement(
       input({ table, reports: [first, usurped], isBalancing: true }),
     ).transfers;
     expect(transfers.every(({ fromNode }) => fromNode === 2)).toBe(true);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 
 import type { Replica } from "../../../../cluster/multiraft/replica.ts";
-import { GroupKeeper } from "../../../../cluster/placement/group-keeper.ts";
+import { RaftGroupController } from "../../../../cluster/placement/group-keeper.ts";
 import { silentLogger } from "../../../simulation/raft-cluster.ts";
 
 /** A group of the replicas 1, which leads here, and 2, which is to stay alone. */
@@ -25,7 +25,7 @@ test("a leader that leaves hands over once its successor has its state, for noth
   const replica = leavingLeader(handedTo);
   let look = (): void => undefined;
   let isRestored = false;
-  const keeper = new GroupKeeper({
+  const keeper = new RaftGroupController({
     replicas: () => [replica],
     targetOf: () => ({ voters: [2], learners: [], version: "1" }),
     versionOf: () => "1",

@@ -4,8 +4,8 @@ import { planInitialTable } from "../../../../cluster/placement/initial-placemen
 import type { PartitionPlacement } from "../../../../cluster/placement/placement-table.ts";
 import {
   refusalOfReplication,
+  replicationWarning,
   voterCountFor,
-  weaknessOfReplication,
 } from "../../../../cluster/placement/replication.ts";
 import { PlacementModel, placementNodes } from "./placement-model.ts";
 
@@ -46,8 +46,8 @@ describe("the number of voters", () => {
     expect(refusalOfReplication(zoned, ["a", "a", "a"])).toContain("there are 1");
     expect(refusalOfReplication(zoned, ["a", "b", "a"])).toBeUndefined();
     expect(refusalOfReplication({ nodeCopies: 0, zoneCopies: 1 }, [""])).toContain("whole numbers");
-    expect(weaknessOfReplication(TWO_COPIES, 2)).toContain("they tolerate 0");
-    expect(weaknessOfReplication(TWO_COPIES, 3)).toBeUndefined();
+    expect(replicationWarning(TWO_COPIES, 2)).toContain("they tolerate 0");
+    expect(replicationWarning(TWO_COPIES, 3)).toBeUndefined();
   });
 });
 

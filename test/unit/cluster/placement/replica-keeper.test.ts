@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { MultiRaft } from "../../../../cluster/multiraft/multi-raft.ts";
-import { ReplicaKeeper } from "../../../../cluster/placement/replica-keeper.ts";
+import { ReplicaManager } from "../../../../cluster/placement/replica-keeper.ts";
 
 test("only the caller hears that a replica cannot go on alone", async () => {
   const unheard = vi.fn();
@@ -12,7 +12,7 @@ test("only the caller hears that a replica cannot go on alone", async () => {
   });
   const quiet = () => undefined;
   const logger = { error: quiet, warn: quiet, info: quiet, debug: quiet, child: () => logger };
-  const keeper = new ReplicaKeeper({
+  const keeper = new ReplicaManager({
     nodeId: 1,
     multiRaft: {} as MultiRaft,
     scheduler: { after: () => ({ cancel: quiet }) },

@@ -31,7 +31,7 @@ describe("a peer", () => {
   test("that is not heard for longer than the limit is silent", () => {
     pass(10_000, { isHeard: true, echoes: true });
 
-    expect(detector.patienceEndsAtMs).toBe(nowMs + SILENCE_MS);
+    expect(detector.deadlineMs).toBe(nowMs + SILENCE_MS);
     expect(detector.isSilent(nowMs + SILENCE_MS)).toBe(false);
     expect(detector.isSilent(nowMs + SILENCE_MS + 1)).toBe(true);
   });
@@ -50,7 +50,7 @@ describe("a peer", () => {
     pass(10_000, { isHeard: true, echoes: true });
     nowMs += 30_000;
 
-    detector.excuse(30_000);
+    detector.discountPause(30_000);
 
     expect(detector.isSilent(nowMs)).toBe(false);
     expect(detector.isSilent(nowMs + SILENCE_MS + 1)).toBe(true);
@@ -58,32 +58,32 @@ describe("a peer", () => {
 
   test("that is not heard for half of the limit is doubted, and again when others doubt it", () => {
     pass(10_000, { isHeard: true, echoes: true });
-    expect(detector.doubtBeginsAtMs).toBe(nowMs + SILENCE_MS / 2);
+    expect(detector.suspectedAtMs).toBe(nowMs + SILENCE_MS / 2);
 
     // It rested: nothing was to be heard from it. Now it gets the other half.
     nowMs += 8_000;
     detector.restart(detector.doubtedSinceMs(nowMs));
 
-    expect(detector.patienceEndsAtMs).toBe(nowMs + SILENCE_MS / 2);
+    expect(detector.deadlineMs).toBe(nowMs + SILENCE_MS / 2);
   });
 
   test("that starts in a crowd gets more time, and is doubted as early", () => {
     detector.beLenient(nowMs + 10_000);
-    expect(detector.patienceEndsAtMs).toBe(nowMs + 8 * SILENCE_MS);
-    expect(detector.doubtBeginsAtMs).toBe(nowMs + SILENCE_MS / 2);
+    expect(detector.deadlineMs).toBe(nowMs + 8 * SILENCE_MS);
+    expect(detector.suspectedAtMs).toBe(nowMs + SILENCE_MS / 2);
 
     pass(10_000, { isHeard: true, echoes: true });
 
-    expect(detector.patienceEndsAtMs).toBe(nowMs + SILENCE_MS);
+    expect(detector.deadlineMs).toBe(nowMs + SILENCE_MS);
   });
 
   test("that is expected to be late gets three times the limit, and only until then", () => {
     detector.expectDelay(nowMs + 2_000);
-    expect(detector.patienceEndsAtMs).toBe(nowMs + 3 * SILENCE_MS);
+    expect(detector.deadlineMs).toBe(nowMs + 3 * SILENCE_MS);
 
     pass(2_000, { isHeard: true, echoes: true });
 
-    expect(detector.patienceEndsAtMs).toBe(nowMs + SILENCE_MS);
+    expect(detector.deadlineMs).toBe(nowMs + SILENCE_MS);
   });
 
   test("that echoes late, out of order, is not further behind for it", () => {
@@ -95,17 +95,17 @@ describe("a peer", () => {
   });
 
   test("that was only slow gets twice the time, until a minute has passed without a mistake", () => {
-    detector.regret(nowMs);
+    detector.noteFalseAlarm(nowMs);
     detector.restart(nowMs);
-    expect(detector.patienceEndsAtMs).toBe(nowMs + 2 * SILENCE_MS);
+    expect(detector.deadlineMs).toBe(nowMs + 2 * SILENCE_MS);
 
-    for (let mistake = 0; mistake < 10; mistake++) detector.regret(nowMs);
-    expect(detector.patienceEndsAtMs).toBe(nowMs + 8 * SILENCE_MS);
+    for (let mistake = 0; mistake < 10; mistake++) detector.noteFalseAlarm(nowMs);
+    expect(detector.deadlineMs).toBe(nowMs + 8 * SILENCE_MS);
 
     for (let minute = 0; minute < 3; minute++) {
       pass(61_000, { isHeard: true, echoes: true });
       expect(detector.isSilent(nowMs)).toBe(false);
     }
-    expect(detector.patienceEndsAtMs).toBe(nowMs + SILENCE_MS);
+    expect(detector.deadlineMs).toBe(nowMs + SILENCE_MS);
   });
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { encodeJson } from "#base/json-bytes";
-import type { Callers, ServiceName } from "#base/service-table";
+import type { AllowedCallers, ServiceName } from "#base/service-table";
 import { callerOf } from "../../../../cluster/transport/callers.ts";
 import type { NodeIdentity } from "../../../../cluster/transport/hello.ts";
 import { LocalServices } from "../../../../cluster/transport/local-services.ts";
@@ -20,8 +20,8 @@ const SERVICE_FOR = {
   members: "cluster.report",
   joining: "cluster.join",
   tools: "cluster.status",
-} as const satisfies Record<Callers, ServiceName>;
-const KINDS = Object.keys(SERVICE_FOR) as Callers[];
+} as const satisfies Record<AllowedCallers, ServiceName>;
+const KINDS = Object.keys(SERVICE_FOR) as AllowedCallers[];
 const UNHEARD = { onAbandoned: () => undefined };
 
 test.each([

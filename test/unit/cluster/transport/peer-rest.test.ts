@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { PeerRest } from "../../../../cluster/transport/peer-rest.ts";
+import { IdlePingNegotiation } from "../../../../cluster/transport/peer-rest.ts";
 import { PING_NEEDS } from "../../../../cluster/transport/raft-codec.ts";
 
 const SETTINGS = { pingMs: 300, restPingMs: 10_000 };
 
-function create(): { readonly rest: PeerRest; readonly ends: string[] } {
+function create(): { readonly rest: IdlePingNegotiation; readonly ends: string[] } {
   const ends: string[] = [];
-  return { rest: new PeerRest(SETTINGS, () => void ends.push("end")), ends };
+  return { rest: new IdlePingNegotiation(SETTINGS, () => void ends.push("end")), ends };
 }
 
 /** Two nodes that have told each other that they need nothing. */
@@ -17,7 +17,7 @@ function createResting(nowMs: number): ReturnType<typeof create> {
   return created;
 }
 
-function needPings(rest: PeerRest): void {
+function needPings(rest: IdlePingNegotiation): void {
   rest.need(6_000);
   rest.tell(6_000);
 }
@@ -43,8 +43,8 @@ test("a build that does not say what it needs gets every ping", () => {
 
 test.each([
   ["this node needs pings", needPings],
-  ["the peer needs pings", (rest: PeerRest) => rest.hear(PING_NEEDS.pings)],
-  ["the connection is a new one", (rest: PeerRest) => rest.reset()],
+  ["the peer needs pings", (rest: IdlePingNegotiation) => rest.hear(PING_NEEDS.pings)],
+  ["the connection is a new one", (rest: IdlePingNegotiation) => rest.reset()],
 ])("a rest ends, once, when %s", (_name, end) => {
   const { rest, ends } = createResting(5_000);
 

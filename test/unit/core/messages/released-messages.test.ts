@@ -2,7 +2,7 @@
 // as it had them. Its nodes, and handlers and programs built with it, have to understand today's.
 import fc from "fast-check";
 import { beforeAll, expect, test } from "vitest";
-import { decodeLone, encodeLone } from "#base/lone-codec";
+import { decodeUnprefixed, encodeUnprefixed } from "#base/lone-codec";
 import {
   bool,
   bytes,
@@ -180,9 +180,11 @@ test.each(MESSAGES)("%s means the same to the first release", (name, codec, mess
   const today = messageOf<object>(name);
 
   const check = fc.property(messages, (value) => {
-    const written = encodeLone(released, { refused: [], ...value });
+    const written = encodeUnprefixed(released, { refused: [], ...value });
     expect(today.decode(written)).toEqual(value);
-    expect(decodeLone(released, today.encode(value))).toEqual(decodeLone(released, written));
+    expect(decodeUnprefixed(released, today.encode(value))).toEqual(
+      decodeUnprefixed(released, written),
+    );
   });
 
   fc.assert(check, { seed: 610_430, numRuns: 200 });

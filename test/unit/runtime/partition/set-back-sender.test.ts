@@ -42,7 +42,7 @@ async function recover(length: number): Promise<void> {
   group.entries.length = length;
   const log = group.logOf(3);
   const machine = await cluster.node(3).host.createStateMachine(SENDER, log, { replicaId: 3 });
-  await machine.onSetBack?.(length);
+  await machine.onRollback?.(length);
   group.join(3, machine);
   await group.elect(3);
 }

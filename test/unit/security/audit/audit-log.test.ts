@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { ScheduledCall } from "#base/clock";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import type { Access } from "#base/operation";
 import type { AuditRow } from "#core/api-types/audit";
 import type { AuditBatch } from "#core/state-machine/index";
@@ -29,7 +29,7 @@ class Stage {
       clock,
       scheduler: { after: (delayMs, run) => this.#after(delayMs, run) },
       logger: Object.assign(new FakeLogger(), { warn }),
-      conditions: UNHEARD_CONDITIONS,
+      conditions: NOOP_CONDITIONS,
       nodeId: 1,
       run: "run",
       retentionMs: 90 * 24 * 60 * MINUTE_MS,

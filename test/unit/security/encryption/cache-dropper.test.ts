@@ -1,6 +1,6 @@
 // Nodes learn of a destroyed key one after the other, and read from each other meanwhile.
 import { expect, test } from "vitest";
-import { type ConditionFinding, UNHEARD_CONDITIONS } from "#base/conditions";
+import { type ConditionFinding, NOOP_CONDITIONS } from "#base/conditions";
 import { ContentCaches } from "#core/model/index";
 import { bytes, local, target } from "#fixtures/partition-commands";
 import { watchAttempts } from "#node/health/deployment-conditions";
@@ -66,7 +66,7 @@ test("conditions stop quoting handlers", () => {
   const details = new Map<string, string | undefined>();
   const report = (code: string, finding?: ConditionFinding) => details.set(code, finding?.detail);
   const caches = new ContentCaches();
-  const observer = watchAttempts({ ...UNHEARD_CONDITIONS, report }, {}, () => true, caches);
+  const observer = watchAttempts({ ...NOOP_CONDITIONS, report }, {}, () => true, caches);
   const cause = { documentedCode: "RT0016", failure: { message: "secret" } };
   const failed = { deploymentId: "dp_1", attempt: 20, isTransient: true, cause };
   observer.onAttemptFinished?.(0, failed as FinishedAttempt);

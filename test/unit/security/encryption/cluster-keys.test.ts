@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterAll, expect, test, vi } from "vitest";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import { decodeJson } from "#base/json-bytes";
 import type { Membership, NodeCalls } from "#cluster";
 import type { CopyReport } from "#platform/documents/document-copies";
@@ -69,7 +69,7 @@ class Nodes {
         },
       },
       logger: SILENT_LOGGER,
-      conditions: { ...UNHEARD_CONDITIONS, report: (code) => void this.reported.push(code) },
+      conditions: { ...NOOP_CONDITIONS, report: (code) => void this.reported.push(code) },
       format: () => this.format,
       onFatal: (error) => this.errors.push(error),
     });

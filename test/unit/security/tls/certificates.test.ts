@@ -3,7 +3,7 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import { Certificates } from "#security/tls/certificates";
 import { readCredentials } from "#security/tls/credentials";
@@ -86,7 +86,7 @@ test("a new certificate is used while the node runs, and a broken one is not", a
     files,
     refreshIntervalMs: 5,
     logger,
-    conditions: { ...UNHEARD_CONDITIONS, report: (code) => void conditions.push(code) },
+    conditions: { ...NOOP_CONDITIONS, report: (code) => void conditions.push(code) },
   });
   const seen: (string | undefined)[] = [];
   certificates.follow(({ cert }) => seen.push(cert && new X509Certificate(cert).subject));

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { UNHEARD_CONDITIONS } from "#base/conditions";
+import { NOOP_CONDITIONS } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import type { Conditions } from "#core/conditions/condition-table";
 import { type Issued, issueCertificate, type Order } from "#fixtures/company-certificates";
@@ -45,7 +45,7 @@ function save(own: Issued, contents: { cert?: Content; key?: Content; ca?: Conte
 async function start(files: ReturnType<typeof save>, changes: Partial<SelfCheckOptions> = {}) {
   const found: Record<string, string | undefined> = {};
   const conditions: Conditions = {
-    ...UNHEARD_CONDITIONS,
+    ...NOOP_CONDITIONS,
     replace: (code, [finding]) => {
       found[code] = finding?.detail;
     },

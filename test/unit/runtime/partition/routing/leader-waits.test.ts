@@ -14,10 +14,10 @@ test("during an election, only the bound of the node counts", () => {
   const { promise } = Promise.withResolvers<void>();
 
   void waits.hold(0, 255 * MIB, promise);
-  expect(waits.hasRoom(0)).toBe(true);
+  expect(waits.hasCapacity(0)).toBe(true);
   void waits.hold(1, MIB, promise);
 
-  expect([waits.hasRoom(0), waits.hasRoom(2)]).toEqual([false, false]);
+  expect([waits.hasCapacity(0), waits.hasCapacity(2)]).toEqual([false, false]);
 });
 
 test("a partition that stays without a leader has less room, until it has had one", async () => {
@@ -26,11 +26,11 @@ test("a partition that stays without a leader has less room, until it has had on
   const held = waits.hold(0, 16 * MIB, step.promise);
 
   time.nowMs = 3_001;
-  expect([waits.hasRoom(0), waits.hasRoom(1)]).toEqual([false, true]);
+  expect([waits.hasCapacity(0), waits.hasCapacity(1)]).toEqual([false, true]);
   step.resolve();
   await held;
   time.nowMs = 10_000;
   void waits.hold(0, 16 * MIB, new Promise(() => undefined));
 
-  expect(waits.hasRoom(0)).toBe(true);
+  expect(waits.hasCapacity(0)).toBe(true);
 });
