@@ -5,7 +5,11 @@ import process from "node:process";
 import { parseArgs } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { ALL_LEVELS, homeOf, type TicketMessage } from "#core/state-machine/flow-control/tickets";
+import {
+  ALL_LEVELS,
+  coordinatorOf,
+  type TicketMessage,
+} from "#core/state-machine/flow-control/tickets";
 import { apply, type Command, type Effect } from "#core/state-machine/index";
 import { openRocksDbEngine } from "#engine";
 import { limitRule } from "#fixtures/limit-partitions";
@@ -69,12 +73,19 @@ function ask(number: number): TicketMessage {
   const needs = { slotLevels: ALL_LEVELS, charge: [["calls", 1]], kind: "new" } as const;
   const ticket = { invocationId: remote(`${number}`), number, path, priority: 3, ...needs };
   const how = { isForced: false, wantsReceipt: false, isRepeated: false };
-  return { kind: "ask-ticket", targetId: homeOf(path), ticket, ...how };
+  return { kind: "ask-ticket", targetId: coordinatorOf(path), ticket, ...how };
 }
 
 function release({ targetId: invocationId, number, path }: (typeof granted)[0]): TicketMessage {
   const end = { hasStarted: true, ends: true, outcome: undefined, settlements: [] };
-  return { kind: "report-ticket", targetId: homeOf(path), invocationId, number, path, ...end };
+  return {
+    kind: "report-ticket",
+    targetId: coordinatorOf(path),
+    invocationId,
+    number,
+    path,
+    ...end,
+  };
 }
 
 async function measure(name: string, count: number, step: () => Promise<void>): Promise<void> {

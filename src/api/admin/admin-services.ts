@@ -4,7 +4,7 @@ import type { Random } from "#base/random";
 import type { ServiceName } from "#base/service-table";
 import type { NodeCallOptions } from "#cluster";
 import type { SubscriptionService } from "#connectors/subscriptions/subscription-service";
-import type { Question } from "#core/filter-words/index";
+import type { IndexQuery } from "#core/filter-words/index";
 import type { ContentCaches, InvocationId } from "#core/model/index";
 import type { DocumentCopies } from "#platform/documents/document-copies";
 import type { NamedCall, PayloadRules } from "#runtime/calls/named-call";
@@ -92,12 +92,12 @@ export interface QueryRunner {
    * Runs a predefined query across all invocations for the console or the CLI. The result is JSON,
    * as defined in `lists.ts`.
    */
-  ask(question: Question, asker?: Asker): Promise<Uint8Array>;
+  ask(question: IndexQuery, asker?: Asker): Promise<Uint8Array>;
   /**
    * Runs a predefined query like `ask`, but returns `undefined` unless the result is available
    * within the timeout. Never starts building the SQL index.
    */
-  glance(question: Question, patienceMs: number): Promise<Uint8Array | undefined>;
+  glance(question: IndexQuery, patienceMs: number): Promise<Uint8Array | undefined>;
   /** Loads the query engine ahead of an expected query. Never starts building the SQL index. */
   prepare(): void;
 }

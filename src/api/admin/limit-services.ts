@@ -1,4 +1,4 @@
-import { isPayloadField, type Question } from "#core/filter-words/index";
+import { type IndexQuery, isPayloadField } from "#core/filter-words/index";
 import type { InvocationId } from "#core/model/index";
 import {
   type ChangeReader,
@@ -84,7 +84,7 @@ function limitQueries(runner: QueryRunner, client: string, view: View): QueryRun
  * Keeps a search away from payloads. `contains:` then searches only id, key and error, and terms on
  * payload fields are refused.
  */
-function withoutPayloads(question: Question): Question {
+function withoutPayloads(question: IndexQuery): IndexQuery {
   if (!("terms" in question)) return question;
   const terms = question.terms.map((term) => {
     if (term.field === "contains") return { ...term, field: "text" as const };

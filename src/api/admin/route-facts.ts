@@ -1,7 +1,7 @@
 /** Audit log details that several routes share. */
 
 import { SECRET_MASK } from "#base/secret";
-import { parseFilter, printWord, type Term } from "#core/filter-words/index";
+import { type FilterTerm, parseFilter, printWord } from "#core/filter-words/index";
 import { readDeploymentAddress, readFunctionArn } from "#runtime/schema/index";
 import { type AuditFacts, withoutCredentials } from "#security/audit/facts";
 import type { ConnectionFields } from "./deployment-request.ts";
@@ -58,7 +58,7 @@ export function printFilter(show: string | undefined): string | undefined {
   return parsed.terms.map((term) => `${term.isNot ? "-" : ""}${printTerm(term)}`).join(" ");
 }
 
-function printTerm(term: Term): string {
+function printTerm(term: FilterTerm): string {
   if ("moment" in term) {
     const { moment } = term;
     const when = "time" in moment ? moment.time : `${moment.agoMs / 1_000}s`;

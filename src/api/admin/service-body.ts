@@ -6,8 +6,8 @@ import {
   type ManifestOutput,
   type ManifestRetryPolicy,
   mapSettings,
+  type PartialServiceOptions,
   SERVICE_SETTINGS,
-  type SetOptions,
   type SettingValue,
 } from "#core/model/index";
 import {
@@ -154,7 +154,10 @@ function infoOf(
 }
 
 /** Returns a service's options before they are clamped to the server's maxima. */
-function wantedOptions({ service }: ServiceRevision, defaults: SetOptions): ManifestOptions {
+function wantedOptions(
+  { service }: ServiceRevision,
+  defaults: PartialServiceOptions,
+): ManifestOptions {
   const { options, handlers, type } = service;
   const run = handlers.findLast(
     (handler) => handler.options.workflowCompletionRetentionMs !== undefined,

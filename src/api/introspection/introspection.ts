@@ -3,7 +3,7 @@ import { operatingSystem } from "#async/operating-system";
 import { sleep, withTimeout } from "#async/sleep";
 import { backgroundScheduler } from "#async/timers";
 import type { Logger } from "#base/logger";
-import type { Question } from "#core/filter-words/index";
+import type { IndexQuery } from "#core/filter-words/index";
 import type { InvocationFeed, PartitionScanner } from "#runtime/partition/index";
 import { bytesOf, type LostWaits } from "#runtime/partition/lost-waits/lost-waits";
 import type { RuleBook, SchemaSnapshot } from "#runtime/schema/index";
@@ -179,12 +179,12 @@ export interface Introspection {
    *
    * @throws QueryError
    */
-  ask(question: Question, asker?: Asker): Promise<Uint8Array>;
+  ask(question: IndexQuery, asker?: Asker): Promise<Uint8Array>;
   /**
    * Answers a list query on a best-effort basis: resolves to undefined if it fails or times out.
    * Never starts building the index.
    */
-  glance(question: Question, patienceMs: number): Promise<Uint8Array | undefined>;
+  glance(question: IndexQuery, patienceMs: number): Promise<Uint8Array | undefined>;
   /** Loads the engine ahead of an expected query. Does not start building the index. */
   prepare(): void;
   /**
@@ -354,7 +354,7 @@ class WorkerIntrospection implements Introspection {
     this.#supervisor.run(request, signal);
   }
 
-  async ask(question: Question, asker: Asker = {}): Promise<Uint8Array> {
+  async ask(question: IndexQuery, asker: Asker = {}): Promise<Uint8Array> {
     if (this.#isClosed || this.#sqlIndex === undefined) throw UNAVAILABLE;
     const { client = NODE, view, signal } = asker;
     const askedAtMs = machineMs();
@@ -395,7 +395,7 @@ class WorkerIntrospection implements Introspection {
     return { ids: bytesOf(ids), part };
   }
 
-  async glance(question: Question, patienceMs: number): Promise<Uint8Array | undefined> {
+  async glance(question: IndexQuery, patienceMs: number): Promise<Uint8Array | undefined> {
     if (this.#sqlIndex?.isFollowing !== true) return undefined;
     if (this.#supervisor.requests("question").length >= GLANCES_MAX) return undefined;
     const answer = this.ask(question).catch(() => undefined);
@@ -469,7 +469,7 @@ function isTooMany(ofClient: number, ofAll: number, most: number): boolean {
   return ofClient >= most || ofAll >= CLIENTS_FACTOR * most;
 }
 
-function isAboutLost(question: Question): boolean {
+function isAboutLost(question: IndexQuery): boolean {
   if (!("terms" in question)) return false;
   return question.terms.some((term) => term.field === "waits" && term.values.includes("lost"));
 }

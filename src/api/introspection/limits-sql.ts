@@ -1,4 +1,4 @@
-import type { Patterns } from "#core/model/role-names";
+import type { AccessPatterns } from "#core/model/role-names";
 import type { TokenRestrictions } from "#security/permissions/limits";
 import { fitsSql } from "./pattern-sql.ts";
 
@@ -7,14 +7,14 @@ const COLUMNS = {
   services: "target_service_name",
   scopes: "scope",
   keys: "target_service_key",
-} as const satisfies Readonly<Record<keyof Patterns, string>>;
+} as const satisfies Readonly<Record<keyof AccessPatterns, string>>;
 
 /**
  * Returns an SQL condition for the index rows that a token may see, or undefined if it may see all
  * rows.
  */
 export function withinSql(limits: TokenRestrictions | undefined): string | undefined {
-  const kinds = Object.entries(COLUMNS) as [keyof Patterns, string][];
+  const kinds = Object.entries(COLUMNS) as [keyof AccessPatterns, string][];
   const conditions = kinds.flatMap(([kind, column]) => {
     const patterns = limits?.[kind];
     if (patterns === undefined) return [];

@@ -111,7 +111,9 @@ class JournalSteps {
 
   moveAll(rows: StepRow[]): void {
     const { id } = this;
-    const failed = Map.groupBy(this.#failedCommands, (command) => this.#reader.placeOf(command));
+    const failed = Map.groupBy(this.#failedCommands, (command) =>
+      this.#reader.entryIndexOf(command),
+    );
     for (const step of this.#steps) {
       const failedAttempts = failed.get(step.index)?.length ?? 0;
       rows.push({ id, scope: this.#scope, step, failedAttempts });

@@ -7,7 +7,7 @@ import { seeBeat } from "#backup/snapshots/index";
 import type { Clock } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Metadata } from "#cluster";
-import { FOLDERS_DOCUMENT, type FolderBook } from "#core/api-types/backups";
+import { type BackupFolderRegistry, FOLDERS_DOCUMENT } from "#core/api-types/backups";
 import { hasCode } from "#core/errors/index";
 import { FolderStore } from "#platform/object-store/folder-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
@@ -34,19 +34,20 @@ export async function firstFolderBook(store: ObjectStore, clock: Clock) {
   const [heartbeat, keysDigest] = [await seeBeat(store, clock), await digestKeys(store)];
   return {
     name: FOLDERS_DOCUMENT,
-    contents: encodeJson({ tokens: {}, heartbeat, keysDigest } satisfies FolderBook),
+    contents: encodeJson({ tokens: {}, heartbeat, keysDigest } satisfies BackupFolderRegistry),
   };
 }
 
 export async function readFolderBook(metadata: Pick<Metadata, "getLatest">) {
   const document = await metadata.getLatest(FOLDERS_DOCUMENT);
-  const book = document === undefined ? { tokens: {} } : decodeJson<FolderBook>(document.contents);
-  return { book: book as FolderBook, version: document?.version ?? 0 };
+  const book =
+    document === undefined ? { tokens: {} } : decodeJson<BackupFolderRegistry>(document.contents);
+  return { book: book as BackupFolderRegistry, version: document?.version ?? 0 };
 }
 
 export async function editFolderBook(
   metadata: Pick<Metadata, "getLatest" | "put">,
-  change: (book: FolderBook) => FolderBook,
+  change: (book: BackupFolderRegistry) => BackupFolderRegistry,
 ): Promise<void> {
   for (let tries = 0; tries < EDIT_TRIES_MAX; tries++) {
     const { book, version } = await readFolderBook(metadata);
@@ -77,7 +78,7 @@ export async function readOwner(
  * there is no owner. Read that file before the registry, because each token is written to the
  * registry first.
  */
-export function knowsToken({ tokens }: FolderBook, owner: Owner | undefined): boolean {
+export function knowsToken({ tokens }: BackupFolderRegistry, owner: Owner | undefined): boolean {
   // Nodes may mount one shared folder under different paths.
   return owner === undefined || Object.values(tokens).some((each) => each.includes(owner.token));
 }

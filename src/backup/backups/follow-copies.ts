@@ -5,7 +5,11 @@ import { REPORT_DOCUMENT } from "#backup/snapshots/restore-report";
 import type { Scheduler } from "#base/clock";
 import { decodeJson } from "#base/json-bytes";
 import type { Cluster, Metadata } from "#cluster";
-import { FOLDERS_DOCUMENT, type FolderBook, RESTORED_DOCUMENT } from "#core/api-types/backups";
+import {
+  type BackupFolderRegistry,
+  FOLDERS_DOCUMENT,
+  RESTORED_DOCUMENT,
+} from "#core/api-types/backups";
 import type { CopyReport, DocumentCopies, KeptCopies } from "#platform/documents/document-copies";
 import type { FollowedDocumentName } from "#platform/documents/document-table";
 
@@ -68,7 +72,8 @@ async function knownPlaces(metadata: Metadata): Promise<readonly string[]> {
     const document = await metadata.get(name);
     return document && decodeJson<T>(document.contents);
   };
-  const { tokens = {}, inherited = [] } = (await read<FolderBook>(FOLDERS_DOCUMENT)) ?? {};
+  const { tokens = {}, inherited = [] } =
+    (await read<BackupFolderRegistry>(FOLDERS_DOCUMENT)) ?? {};
   const places = new Set([...Object.keys(tokens), ...inherited.map(({ location }) => location)]);
   for (const name of [RESTORED_DOCUMENT, REPORT_DOCUMENT]) {
     const origin = await read<{ readonly location: string }>(name);

@@ -1,6 +1,6 @@
 import { hasStopped } from "#backup/snapshots/index";
 import { seedOriginOf } from "#cluster";
-import type { FolderBook, InheritedFolder } from "#core/api-types/backups";
+import type { BackupFolderRegistry, InheritedFolder } from "#core/api-types/backups";
 import { hasCode, ServerError } from "#core/errors/index";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { requireConditionalWrites } from "#platform/object-store/probe-conditions";
@@ -249,7 +249,10 @@ export class Ownership {
    * Returns the reason, if any, why only an operator may give this cluster the folder of its source
    * cluster.
    */
-  async #findObjection(store: ObjectStore, book: FolderBook): Promise<string | undefined> {
+  async #findObjection(
+    store: ObjectStore,
+    book: BackupFolderRegistry,
+  ): Promise<string | undefined> {
     if (!(await hasStopped(store, book.heartbeat, this.#host))) return "The original still works";
     if (book.keysDigest !== undefined && book.keysDigest !== (await digestKeys(store))) {
       return "The original has changed its keys or tokens since the restore";

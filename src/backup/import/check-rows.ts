@@ -18,9 +18,9 @@ import {
   splitInstance,
   TIME_MS_MAX,
 } from "#core/model/index";
-import { findValueProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/scope-name";
 import { importBatchCodec } from "#core/records/import-codec";
-import { decodeCommand, isSpokenVersion } from "#core/service-protocol/index";
+import { decodeCommand, isSupportedVersion } from "#core/service-protocol/index";
 import type { ImportedInvocation, ImportedRow } from "#core/state-machine/imported-rows";
 
 const INSTANCE = /^[\w.-]{0,36}\/[\w.-]+\//;
@@ -109,7 +109,7 @@ function checkInvocation(row: ImportedInvocation): void {
     }
   } else {
     need(entries.length > 0 && runningAtMs > 0, "a journal and the time of the start");
-    need(pin === undefined || isSpokenVersion(pin.protocolVersion), "a known protocol version");
+    need(pin === undefined || isSupportedVersion(pin.protocolVersion), "a known protocol version");
     if (stage.kind === "suspended") checkFuture(stage.awaiting, 0);
   }
 }
@@ -137,7 +137,7 @@ function checkId(id: string): void {
 }
 
 function checkNames(...names: readonly (string | undefined)[]): void {
-  const isValid = names.every((name) => name === undefined || !findValueProblem(name));
+  const isValid = names.every((name) => name === undefined || !findScopeNameProblem(name));
   need(isValid, "a valid scope and limit key");
 }
 

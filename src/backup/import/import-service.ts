@@ -2,7 +2,12 @@ import { changePause, type PauseRecord, readPause } from "#backup/restore/pause"
 import type { Clock } from "#base/clock";
 import { decodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
-import type { DigestsReply, ImportProgress, ImportStatus, RowName } from "#core/api-types/import";
+import type {
+  DigestsReply,
+  ImportProgress,
+  ImportRowKey,
+  ImportStatus,
+} from "#core/api-types/import";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
 import { allows } from "#core/records/formats";
@@ -26,7 +31,7 @@ interface ImportParts {
 export const IMPORT_INSPECTORS: Readonly<Record<string, Inspector>> = {
   [DIGESTS_INSPECTOR]: ({ read }, names) =>
     Promise.all(
-      (names as readonly RowName<InvocationId>[]).map(async (name) => {
+      (names as readonly ImportRowKey<InvocationId>[]).map(async (name) => {
         const row = await read((state) => readRow(state, name));
         return row === undefined ? null : digestOf(row);
       }),
@@ -87,10 +92,10 @@ export class ImportService {
     return all.length;
   }
 
-  async digests(id: string, all: readonly RowName<InvocationId>[]): Promise<DigestsReply> {
+  async digests(id: string, all: readonly ImportRowKey<InvocationId>[]): Promise<DigestsReply> {
     await this.requireCopying(id);
     const { host } = this.#parts;
-    const found = new Map<RowName, string | null | undefined>();
+    const found = new Map<ImportRowKey, string | null | undefined>();
     await this.#byPartition(all, async (names, key) => {
       const partitionId = host.partitionOfKey(key);
       const answer = await host.inspect({ partitionId, name: DIGESTS_INSPECTOR, request: names });

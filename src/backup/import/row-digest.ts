@@ -4,7 +4,7 @@
  */
 import { hash } from "node:crypto";
 import { encodeShared } from "#base/wire-codec";
-import type { RowName } from "#core/api-types/import";
+import type { ImportRowKey } from "#core/api-types/import";
 import type { InvocationId, InvocationStatus } from "#core/model/index";
 import { importedRowCodec } from "#core/records/import-codec";
 import type { CopiedRow, ImportedStage } from "#core/state-machine/imported-rows";
@@ -24,14 +24,17 @@ export function digestOf(row: CopiedRow): string {
   return hash("sha256", encodeShared(importedRowCodec, lasting), "hex").slice(0, 16);
 }
 
-export function nameOf(row: CopiedRow): RowName {
+export function nameOf(row: CopiedRow): ImportRowKey {
   if ("instance" in row) return { kind: row.kind, instance: row.instance, name: row.name };
   const from = row.kind === "entries" ? row.from : 0;
   return { kind: row.kind, id: row.id, from, count: row.entries.length };
 }
 
 /** Builds a row from the tables of its partition; undefined if it is not there. */
-export function readRow(state: PartitionState, row: RowName<InvocationId>): CopiedRow | undefined {
+export function readRow(
+  state: PartitionState,
+  row: ImportRowKey<InvocationId>,
+): CopiedRow | undefined {
   if ("instance" in row) {
     const { kind, instance, name } = row;
     if (kind === "state") {

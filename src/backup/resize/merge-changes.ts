@@ -12,12 +12,12 @@ import { ServerError } from "#core/errors/index";
 import { partitionKeyOf } from "#core/model/index";
 import { changeHeadCodec, changeRowCodec } from "#core/records/change-codec";
 import {
-  type Change,
   type ChangeLogHead,
   type ChangeLogSettings,
   type ChangePosition,
   type ChangeSegment,
   endOfChanges,
+  type FeedChange,
   nextRow,
   segmentsWith,
 } from "#core/state-machine/index";
@@ -133,7 +133,7 @@ export async function moveChanges(transfer: Transfer, source: number, feed: OldF
   }
 }
 
-function keyOf(change: Change): bigint {
+function keyOf(change: FeedChange): bigint {
   if (change.kind === "completed") return partitionKeyOf(change.invocationId);
   return instancePartitionKey(change.instance);
 }

@@ -1,6 +1,6 @@
 /** Merges the counters and rules of the old partitions into those of a new partition. */
 
-import { isSameBook } from "#core/records/row-codec";
+import { areSameRules } from "#core/records/row-codec";
 import { type PartitionRule, QUEUE_MARK } from "#core/state-machine/index";
 import { type Facts, INITIAL_FACTS } from "#runtime/partition-store/facts";
 
@@ -38,7 +38,7 @@ export function mergeFacts(
  */
 function mergeRules(books: readonly (readonly PartitionRule[])[]): readonly PartitionRule[] {
   const [first = []] = books;
-  if (books.every((book) => isSameBook(book, first))) return first;
+  if (books.every((book) => areSameRules(book, first))) return first;
   const all = new Map([...books.flat(), OUTDATED].map((rule) => [nameOf(rule), rule]));
   const isLast = ({ kind }: PartitionRule) => Number(kind === "lineage");
   return [...all.values()].sort((left, right) => isLast(left) - isLast(right));

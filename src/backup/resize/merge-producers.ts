@@ -6,12 +6,12 @@
 import { decode, encode } from "#base/wire-codec";
 import { producerRowCodec } from "#core/records/producer-codec";
 import {
-  LISTED,
+  type HighWatermark,
+  type LaggingKeyRange,
+  PRODUCER_LIST_ROW,
   type ProducerRow,
-  type RangeBehind,
   resumeOffsetOf,
-  type StreamMark,
-  type TakenMark,
+  type SourceStreamOffset,
 } from "#core/state-machine/index";
 import { equalKeyRange, type PartitionKeyRange } from "#partitioning";
 import {
@@ -53,7 +53,8 @@ export async function mergeProducers(transfer: Transfer, target: number): Promis
  */
 function mergeRows(shares: readonly Share[], id: string): ProducerRow | undefined {
   const epoch = Math.max(...shares.map(({ rows }) => rows.get(id)?.epoch ?? 0));
-  const isDeleted = ({ rows }: Share) => !rows.has(id) && (rows.get(LISTED)?.epoch ?? 0) >= epoch;
+  const isDeleted = ({ rows }: Share) =>
+    !rows.has(id) && (rows.get(PRODUCER_LIST_ROW)?.epoch ?? 0) >= epoch;
   if (shares.some(isDeleted)) return undefined;
   const parts = shares.map(({ keys, rows }) => {
     const row = rows.get(id);
@@ -75,19 +76,25 @@ function mergeRows(shares: readonly Share[], id: string): ProducerRow | undefine
 }
 
 /** For each stream, the highest mark of its latest generation. */
-function latestOfEach(marks: readonly StreamMark[]): readonly StreamMark[] {
+function latestOfEach(marks: readonly SourceStreamOffset[]): readonly SourceStreamOffset[] {
   const rising = marks.toSorted(
     (left, right) => left.generation - right.generation || left.offset - right.offset,
   );
   return [...new Map(rising.map((mark) => [mark.stream, mark])).values()];
 }
 
-function findLike<Mark extends StreamMark>(marks: readonly Mark[], other: StreamMark) {
+function findLike<Mark extends SourceStreamOffset>(
+  marks: readonly Mark[],
+  other: SourceStreamOffset,
+) {
   return marks.find((mark) => mark.stream === other.stream && mark.generation === other.generation);
 }
 
 /** Returns the next offset in a stream for each key range of one old partition. */
-function rangesOf(keys: PartitionKeyRange, mark: TakenMark | undefined): readonly RangeBehind[] {
+function rangesOf(
+  keys: PartitionKeyRange,
+  mark: HighWatermark | undefined,
+): readonly LaggingKeyRange[] {
   if (mark === undefined) return [{ ...keys, nextOffset: 0 }];
   const earlier = mark.behind.map((range) => ({ ...range, ...clip(range, keys) }));
   const rest = { ...keys, nextOffset: mark.offset + 1 };

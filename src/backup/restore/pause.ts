@@ -2,7 +2,7 @@ import type { ConditionFinding } from "#base/conditions";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster, Metadata } from "#cluster";
 import type { ImportProgress } from "#core/api-types/import";
-import type { PauseView, ReleaseReply } from "#core/api-types/server";
+import type { ClusterResumeReply, PauseView } from "#core/api-types/server";
 import { listNames } from "#core/cluster-status/index";
 import { ServerError } from "#core/errors/index";
 import { shortenText } from "#core/model/index";
@@ -116,7 +116,7 @@ export function registerRelease(
     const document = await metadata.get(PAUSE_DOCUMENT);
     return encodeJson({
       pause: viewOf(document && recordOf(document.contents), registry.view()),
-    } satisfies ReleaseReply);
+    } satisfies ClusterResumeReply);
   });
   calls.register(RELEASE_SERVICE, async (payload) => {
     if (decodeJson<{ services?: unknown } | null>(payload)?.services !== undefined) {
@@ -124,7 +124,7 @@ export function registerRelease(
       throw new ServerError("INVALID_ARGUMENT", text);
     }
     const { wasPaused } = await release(metadata, () => undefined);
-    return encodeJson({ wasPaused } satisfies ReleaseReply);
+    return encodeJson({ wasPaused } satisfies ClusterResumeReply);
   });
   // This is a separate service, because earlier versions would ignore the names and resume
   // everything.
@@ -135,7 +135,7 @@ export function registerRelease(
       const released = new Set([...(present.released ?? []), ...names]);
       return { ...present, released: [...released].sort(), import: undefined };
     });
-    return encodeJson({ wasPaused, pause: viewOf(record, schema) } satisfies ReleaseReply);
+    return encodeJson({ wasPaused, pause: viewOf(record, schema) } satisfies ClusterResumeReply);
   });
 }
 

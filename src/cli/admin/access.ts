@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { urlPath } from "#base/url-path";
 import type { CreatedToken, TokenLimits, TokenList, TokenReply } from "#core/api-types/access";
-import { LIMIT_KINDS, ROLE_NAMES, type Role } from "#core/model/role-names";
+import { RESTRICTION_KINDS, ROLE_NAMES, type Role } from "#core/model/role-names";
 import { describeRights } from "#security/permissions/grants";
 import { describeLimits } from "#security/permissions/limits";
 import { parseRate, RATE_FORM } from "#security/permissions/rate";
@@ -101,7 +101,10 @@ function createCommand(): Command {
     const [name = ""] = run.parameters;
     const { role: roles, rate, expires, dryRun } = run.options;
     const patterns = Object.fromEntries(
-      (["service", "scope", "key"] as const).map((word) => [LIMIT_KINDS[word], run.options[word]]),
+      (["service", "scope", "key"] as const).map((word) => [
+        RESTRICTION_KINDS[word],
+        run.options[word],
+      ]),
     );
     const limits = { ...patterns, rate };
     if (dryRun === true) {

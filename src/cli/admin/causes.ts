@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { Cause, KnownNote, Summary } from "#core/api-types/lists";
+import type { KnownNote, ProblemCause, Summary } from "#core/api-types/lists";
 import type { FailingSchedule, Outlook } from "#core/api-types/overview";
 import type { KnownCauseList } from "#core/api-types/saved-views";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
@@ -100,7 +100,7 @@ async function readCauses(run: Run) {
   return { summary, outlook, lines };
 }
 
-function lineOf(cause: Cause): Line {
+function lineOf(cause: ProblemCause): Line {
   const { service, key, handler, step, message, held_by } = cause;
   const why =
     held_by === null || cause.stalled ? [step, message] : [`behind ${handler} ${held_by}`];

@@ -1,11 +1,11 @@
 import type { Command } from "commander";
 import type {
-  BegunOnDevice,
-  BegunSignIn,
   DeviceSession,
+  DeviceSignInStart,
   Provider,
   ProviderList,
   SignedIn,
+  SignInStart,
 } from "#core/api-types/access";
 import { describeRights } from "#security/permissions/grants";
 import { adminCommand, type Run, runs } from "../command.ts";
@@ -93,10 +93,10 @@ async function chooseProvider({ client, options }: Run<LoginOptions>): Promise<P
 async function beginOnDevice(
   { client, note }: Run,
   provider: string,
-): Promise<BegunOnDevice | undefined> {
+): Promise<DeviceSignInStart | undefined> {
   try {
     const body = { provider };
-    return await client.call<BegunOnDevice>("/stet/access/device", { method: "POST", body });
+    return await client.call<DeviceSignInStart>("/stet/access/device", { method: "POST", body });
   } catch (error) {
     const { code, message } = error as OperatorError;
     if (code !== "NOT_SUPPORTED" && code !== "SIGN_IN_FAILED") throw error;
@@ -112,7 +112,7 @@ async function beginOnDevice(
 async function finishOnDevice(
   { client, note, environment }: Run,
   { name: provider, title }: Provider,
-  begun: BegunOnDevice,
+  begun: DeviceSignInStart,
 ): Promise<SignedIn | undefined> {
   const { user_code: code, address, whole_address: whole, interval_ms, lifetime_ms } = begun;
   const steps = whole === undefined ? `${address} and enter` : `${whole} and confirm`;
@@ -143,7 +143,7 @@ async function signInHere(
   const callback = await awaitCallback(portOf(options.port));
   try {
     const body = { provider: name, address: callback.address };
-    const begun = await client.call<BegunSignIn>("/stet/access/sign-in", { method: "POST", body });
+    const begun = await client.call<SignInStart>("/stet/access/sign-in", { method: "POST", body });
     note(
       `Sign in with ${title}: open this address in a browser on this machine\n${begun.location}`,
     );

@@ -3,7 +3,7 @@
  */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { printWord } from "#core/filter-words/index";
-import { findValueProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/scope-name";
 import type { Run } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
 import type { Cell } from "../operator/table.ts";
@@ -37,7 +37,7 @@ export function withScope(command: Command, { mayRepeat = false } = {}): Command
 
 /** @throws OperatorError if this is not a valid scope name */
 export function checkScope(scope: string): string {
-  const problem = findValueProblem(scope);
+  const problem = findScopeNameProblem(scope);
   if (problem !== undefined) throw usageError(`"${scope}" is no scope: ${problem}`);
   return scope;
 }

@@ -6,7 +6,7 @@ import {
   TABLE_NAME_RULE,
 } from "#connectors/postgres-outbox/table-definition";
 import type {
-  SoughtSubscription,
+  SeekSubscriptionReply,
   SubscriptionBody,
   SubscriptionList,
   SubscriptionStatus,
@@ -241,7 +241,7 @@ function seekCommand(): Command {
       `${id} will read ${stream === undefined ? "" : `${part} of `}${source} from ` +
       `${start}. Records from there on become calls again; unread ones before it are skipped.`;
     if (!(await run.agreeTo({ id, ...body }, text, "Seek?"))) return 0;
-    const answer = await run.client.call<SoughtSubscription>(`/stet${pathOf(run)}/seek`, {
+    const answer = await run.client.call<SeekSubscriptionReply>(`/stet${pathOf(run)}/seek`, {
       method: "POST",
       body,
     });

@@ -1,4 +1,4 @@
-import { groupByMachine, haveNeighbours } from "#core/cluster-status/index";
+import { groupByMachine, hasSharedMachine } from "#core/cluster-status/index";
 import { formatAge } from "./operator-values.ts";
 import { type Cell, renderTable } from "./table.ts";
 
@@ -21,7 +21,7 @@ export function renderMachines(
   countHeaders: readonly string[],
 ): string[] {
   const machines = groupByMachine(nodes);
-  if (!haveNeighbours(machines)) return [];
+  if (!hasSharedMachine(machines)) return [];
   const rows = machines.map(({ name, nodes: members }): Cell[] => [
     name,
     members.length,
@@ -35,7 +35,7 @@ export function renderMachines(
 /** Orders nodes so that those of one machine are adjacent, with the machine's first node on top. */
 export function byMachine<Node extends HostFacts>(nodes: readonly Node[]): readonly Node[] {
   const machines = groupByMachine(nodes);
-  return haveNeighbours(machines) ? machines.flatMap((machine) => machine.nodes) : nodes;
+  return hasSharedMachine(machines) ? machines.flatMap((machine) => machine.nodes) : nodes;
 }
 
 /**

@@ -1,7 +1,7 @@
 /** A change as readers receive it: decrypted, with service, scope and key as separate fields. */
 import { isUtf8 } from "node:buffer";
 import { type Failure, splitInstance } from "#core/model/index";
-import type { Change, ChangeRow } from "#core/state-machine/index";
+import type { ChangeRow, FeedChange } from "#core/state-machine/index";
 import type { Encryption } from "#security/encryption/index";
 
 export interface FeedEvent {
@@ -10,7 +10,7 @@ export interface FeedEvent {
   readonly partition: number;
   readonly number: number;
   readonly timeMs: number;
-  readonly type: Change["kind"];
+  readonly type: FeedChange["kind"];
   readonly service: string;
   readonly scope: string | undefined;
   readonly key: string | undefined;

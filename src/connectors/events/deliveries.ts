@@ -8,7 +8,7 @@ import type { Random } from "#base/random";
 import { revealHeaders, type Secret } from "#base/secret";
 import type { KafkaSender } from "#connectors/kafka/index";
 import { hasCode } from "#core/errors/index";
-import { ANSWER_METADATA, failureOf } from "#core/model/index";
+import { failureOf, RESPONSE_METADATA } from "#core/model/index";
 import type { Transport } from "#runtime/invoker/index";
 import { deliveryTransport, type Outcome } from "./delivery-transport.ts";
 import {
@@ -90,7 +90,7 @@ export class Deliveries {
       const delayMs = nextDelayMs(refusal, { ...progress, ageMs }, destination, random);
       // The receiver's response goes into the failure's metadata. Only the journal shows that, and
       // reading it requires the right to read payloads.
-      const metadata = refusal.answer ? [[ANSWER_METADATA, refusal.answer] as const] : undefined;
+      const metadata = refusal.answer ? [[RESPONSE_METADATA, refusal.answer] as const] : undefined;
       outcome =
         delayMs === undefined
           ? { kind: "dead_letter", failure: { ...failure, metadata } }

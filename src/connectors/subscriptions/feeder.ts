@@ -3,7 +3,7 @@ import { backoffMs } from "#async/backoff";
 import { Semaphore } from "#async/semaphore";
 import { sleep } from "#async/sleep";
 import type { Scheduler } from "#base/clock";
-import { type InvocationRequest, RECORD_ORDER, type RecordPosition } from "#core/model/index";
+import { type InvocationRequest, RECORD_ORDER, type SourceRecordPosition } from "#core/model/index";
 import type { NumberedCall } from "#core/state-machine/index";
 import type { WayIn } from "#runtime/calls/ways-in";
 import {
@@ -70,7 +70,7 @@ interface Delivery {
    * The records of groups that `RecordGate` has admitted. They may already be durable, so a retry
    * must not refuse them.
    */
-  readonly admitted: Map<number, RecordPosition | undefined>;
+  readonly admitted: Map<number, SourceRecordPosition | undefined>;
 }
 
 interface ReadRecord extends NumberedCall {

@@ -13,7 +13,7 @@ import {
   type JournalEntry,
   NOTIFICATION_TYPES,
 } from "#core/model/index";
-import { queueOf } from "#core/state-machine/index";
+import { queueKindOf } from "#core/state-machine/index";
 import type { RecordTrace } from "#runtime/partition/partition-tracer";
 import { deriveSpanId } from "./ids.ts";
 import { messageOf, type Recorder } from "./recorder.ts";
@@ -136,7 +136,7 @@ const QUEUES = { key: "key", group: "group", tickets: "limit", arrival: "limit" 
  * run.
  */
 function waitSpan(traced: TracedInvocation, status: InvocationStatus, endMs: number): Span {
-  const queue = queueOf(status);
+  const queue = queueKindOf(status);
   return spanOf(traced, {
     scope: "stet",
     name: `invocation-${queue === undefined ? status.kind : "queued"} ${traced.title}`,

@@ -3,7 +3,7 @@
  * read.
  */
 
-import type { BegunSignIn, Provider, ProviderList } from "#core/api-types/access";
+import type { Provider, ProviderList, SignInStart } from "#core/api-types/access";
 import { API, place, to } from "../frame/place.ts";
 import { request } from "./client.ts";
 
@@ -23,7 +23,7 @@ export async function signInAt(provider: string): Promise<void> {
   const { path, query } = place.peek();
   const page = to(path, Object.fromEntries(query)).slice(to([]).length);
   const json = { provider, address: API.href, page };
-  const begun = await request<BegunSignIn>(["stet", "access", "sign-in"], {
+  const begun = await request<SignInStart>(["stet", "access", "sign-in"], {
     method: "POST",
     json,
   });

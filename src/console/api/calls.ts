@@ -2,17 +2,17 @@
 
 import type { VersionReply } from "#core/api-types/server";
 import type {
+  CallAcceptedReply,
   CallBody,
-  Called,
   CompleteBody,
   InvocationView,
-  Rerun,
   RerunBody,
+  RerunReply,
 } from "#core/api-types/views";
 import { request } from "./client.ts";
 
 /** Resolves once the call is durable. */
-export function callHandler(body: CallBody): Promise<Called> {
+export function callHandler(body: CallBody): Promise<CallAcceptedReply> {
   return request(["stet", "invocations"], { method: "POST", json: body });
 }
 
@@ -46,7 +46,8 @@ export async function moveTo(deployment: string, { id, state }: InvocationView):
 
 /** Resolves with the id of the new invocation. */
 export async function rerunInvocation(id: string, json: RerunBody): Promise<string> {
-  return (await request<Rerun>(["stet", "invocations", id, "rerun"], { method: "POST", json })).id;
+  return (await request<RerunReply>(["stet", "invocations", id, "rerun"], { method: "POST", json }))
+    .id;
 }
 
 /** Returns the address of the ingress. */

@@ -5,7 +5,7 @@ import type {
   DeadLetterList,
   DestinationList,
   EventRuleList,
-  Resent,
+  ResendReply,
   SentTestEvent,
 } from "#core/api-types/events";
 import { resendAll } from "../model/resend-all.ts";
@@ -34,7 +34,7 @@ export async function listDeadLetters(
 
 export function resendDeadLetters(name: string): Promise<void> {
   const path = [...DESTINATIONS, name, "dead-letters", "resend"];
-  return resendAll((before) => request<Resent>(path, { method: "POST", json: { before } }));
+  return resendAll((before) => request<ResendReply>(path, { method: "POST", json: { before } }));
 }
 
 export async function sendTestEvent(name: string): Promise<string> {

@@ -1,6 +1,6 @@
 /** Requests for schedules. */
 
-import type { ScheduleList, ScheduleReply, Triggered } from "#core/api-types/schedules";
+import type { ScheduleList, ScheduleReply, TriggerScheduleReply } from "#core/api-types/schedules";
 import { request } from "./client.ts";
 
 const keeps = ["definition", "json"];
@@ -38,7 +38,7 @@ export function putSchedule(
 export function changeSchedule(
   name: string,
   change: "pause" | "resume" | "trigger",
-): Promise<ScheduleReply | Triggered> {
+): Promise<ScheduleReply | TriggerScheduleReply> {
   return request([...PATH, name, change], { method: "POST" });
 }
 

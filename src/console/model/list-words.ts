@@ -1,5 +1,10 @@
 /** Parses and edits the filter words of the list of runs. */
-import { type Pattern, parseFilter, type State, type Term } from "#core/filter-words/index";
+import {
+  type FilterTerm,
+  parseFilter,
+  type State,
+  type TextPattern,
+} from "#core/filter-words/index";
 
 /**
  * A filter word as typed, with its parsed term. `term` is undefined if the server will refuse the
@@ -7,7 +12,7 @@ import { type Pattern, parseFilter, type State, type Term } from "#core/filter-w
  */
 export interface ListWord {
   readonly text: string;
-  readonly term: Term | undefined;
+  readonly term: FilterTerm | undefined;
 }
 
 const WORD = /(?:\\.|"(?:\\.|[^"\\])*"?|[^\s"])+/gs;
@@ -53,7 +58,7 @@ export function asTyped(filter: string): string {
 }
 
 /** Returns the search patterns to highlight in rows. */
-export function searchedIn(words: readonly ListWord[]): readonly Pattern[] {
+export function searchedIn(words: readonly ListWord[]): readonly TextPattern[] {
   return words.flatMap(({ term }) => {
     if (term === undefined || term.isNot) return [];
     const { field } = term;

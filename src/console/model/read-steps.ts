@@ -1,6 +1,6 @@
 /** Converts the columnar format in which the API sends journals to steps. */
 import type { StepColumns, TargetView } from "#core/api-types/views";
-import { factsOfKind } from "#core/journal/step-kinds";
+import { traitsOfStepKind } from "#core/journal/step-kinds";
 import type { Payload, Step } from "./step.ts";
 
 const encoder = new TextEncoder();
@@ -18,7 +18,7 @@ export function readSteps(columns: StepColumns): readonly Step[] {
   };
   return places.map((index, row): Step => {
     const kind = kinds[row] ?? "other";
-    const { word = kind, waits = false } = factsOfKind(kind);
+    const { word = kind, waits = false } = traitsOfStepKind(kind);
     const link = called.get(row);
     const failure = failures.get(row);
     const startMs = epochMs + (start_ms[row] ?? 0);

@@ -1,10 +1,10 @@
-import type { Resent } from "#core/api-types/events";
+import type { ResendReply } from "#core/api-types/events";
 
 /** Resends all current dead letters, page by page. */
 export async function resendAll(
-  resendPage: (before: string | undefined) => Promise<Resent>,
+  resendPage: (before: string | undefined) => Promise<ResendReply>,
 ): Promise<void> {
-  let page: Resent | undefined;
+  let page: ResendReply | undefined;
   do {
     page = await resendPage(page?.before);
   } while (page.has_more && page.resent + (page.dropped ?? 0) > 0);

@@ -3,19 +3,19 @@
  */
 
 import { plural } from "#base/plural";
-import type { Cause, Summary } from "#core/api-types/lists";
-import type { Change, FailingSchedule } from "#core/api-types/overview";
+import type { ProblemCause, Summary } from "#core/api-types/lists";
+import type { FailingSchedule, RecentChange } from "#core/api-types/overview";
 import { counted, formatCount } from "./format.ts";
 
 /** A problem listed on the start page. */
-export type Trouble = Cause | FailingSchedule;
+export type Trouble = ProblemCause | FailingSchedule;
 
 /** A change counts as "just before" a problem if it happened at most this long before. */
 const BEFORE_MS = 60 * 60_000;
 /** A queue younger than this indicates a busy key, not a blocked one. */
 const QUEUED_MS_MIN = 10_000;
 
-export function isCause(trouble: Trouble): trouble is Cause {
+export function isCause(trouble: Trouble): trouble is ProblemCause {
   return "state" in trouble;
 }
 
@@ -152,8 +152,8 @@ export function sum(counts: readonly number[]): number {
  */
 export function changeBefore(
   { since, service }: Pick<Trouble, "since" | "service">,
-  changes: readonly Change[],
-): Change | undefined {
+  changes: readonly RecentChange[],
+): RecentChange | undefined {
   const before = changes.filter(({ at }) => {
     const gapMs = Date.parse(since) - Date.parse(at);
     return gapMs >= 0 && gapMs < BEFORE_MS;
@@ -165,7 +165,7 @@ export function changeBefore(
 }
 
 /** Describes a cause's trend, such as `growing: 60 more in the last 5 minutes`. */
-export function describeTrend({ state, trend, history, count }: Cause): string {
+export function describeTrend({ state, trend, history, count }: ProblemCause): string {
   const recent = history.slice(-6);
   if (trend === "over") return "over: none in the last half hour";
   const lately = "in the last 5 minutes";

@@ -1,10 +1,10 @@
 /** Compares the steps of a run with their usual durations. */
-import type { HandlerSteps, SpentOn, UsualStep } from "#core/api-types/views";
-import { factsOfKind } from "#core/journal/step-kinds";
-import { groupOf } from "#core/journal/step-times";
+import type { HandlerSteps, TimeCategory, UsualStep } from "#core/api-types/views";
+import { traitsOfStepKind } from "#core/journal/step-kinds";
+import { stepGroupKeyOf } from "#core/journal/step-times";
 import type { Step } from "./step.ts";
 
-const OUTSIDE: Readonly<Partial<Record<SpentOn, string>>> = {
+const OUTSIDE: Readonly<Partial<Record<TimeCategory, string>>> = {
   queue: "in the queue",
   between: "between steps",
 };
@@ -15,7 +15,7 @@ const SLOWER_MS_MIN = 50;
 export function wordsOf({ kind, name }: Pick<UsualStep, "kind" | "name">): [string, string] {
   const outside = OUTSIDE[kind];
   if (outside !== undefined) return ["", outside];
-  return [factsOfKind(kind).word ?? kind, name || (kind === "signal" ? "awakeable" : "")];
+  return [traitsOfStepKind(kind).word ?? kind, name || (kind === "signal" ? "awakeable" : "")];
 }
 
 export function findUsual(usual: HandlerSteps | null | undefined, step: Step | undefined) {
@@ -23,10 +23,13 @@ export function findUsual(usual: HandlerSteps | null | undefined, step: Step | u
   const { kind, called } = step;
   const isAwakeable = kind === "signal" && step.name.startsWith("sign_");
   const own = isAwakeable ? "awakeable" : step.name;
-  const group = groupOf({ kind, name: called ? `${called.service} / ${called.handler}` : own });
+  const group = stepGroupKeyOf({
+    kind,
+    name: called ? `${called.service} / ${called.handler}` : own,
+  });
   return usual.steps.find((each) => {
     const [word, name] = wordsOf(each);
-    return word === kind && groupOf({ kind, name }) === group;
+    return word === kind && stepGroupKeyOf({ kind, name }) === group;
   });
 }
 

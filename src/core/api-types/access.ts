@@ -1,5 +1,5 @@
 /** The replies of `/stet/access`: tokens, sign-in and certificates. */
-import type { Rights, Role, TokenRestrictions } from "#core/model/role-names";
+import type { AccessRights, Role, TokenRestrictions } from "#core/model/role-names";
 
 export interface TokenLimits extends TokenRestrictions {
   /** The request rate, such as `100/s`. */
@@ -7,7 +7,7 @@ export interface TokenLimits extends TokenRestrictions {
 }
 
 /** A token or a session, without its secret. */
-export interface TokenReply extends Rights {
+export interface TokenReply extends AccessRights {
   readonly name: string;
   readonly limits?: TokenLimits | undefined;
   readonly created_at?: string | undefined;
@@ -39,7 +39,7 @@ export interface ProviderList {
 }
 
 /** `POST /stet/access/sign-in` */
-export interface BegunSignIn {
+export interface SignInStart {
   /** The provider's page to open in the browser. */
   readonly location: string;
   /** Identifies this sign-in at the callback. Browsers get it as a cookie too. */
@@ -47,7 +47,7 @@ export interface BegunSignIn {
 }
 
 /** `POST /stet/access/device` */
-export interface BegunOnDevice {
+export interface DeviceSignInStart {
   readonly device_code: string;
   readonly user_code: string;
   readonly address: string;
@@ -58,7 +58,7 @@ export interface BegunOnDevice {
 }
 
 /** `GET /stet/access/callback`, for programs. */
-export interface SignedIn extends Rights {
+export interface SignedIn extends AccessRights {
   readonly name: string;
   readonly token: string;
   readonly expires_at: string;

@@ -44,7 +44,7 @@ export interface AuditPage {
 }
 
 /** A position in the audit log: the number and hash of an entry. */
-export interface AuditPlace {
+export interface AuditPosition {
   readonly number: number;
   readonly hash: string;
 }
@@ -52,9 +52,9 @@ export interface AuditPlace {
 /** `GET /stet/audit/head`. Both members are null if the log is empty. */
 export interface AuditHead {
   /** The last entry that was removed. */
-  readonly start: AuditPlace | null;
+  readonly start: AuditPosition | null;
   /** The newest entry. */
-  readonly end: AuditPlace | null;
+  readonly end: AuditPosition | null;
 }
 
 /**

@@ -119,7 +119,7 @@ export interface RestoredBackup {
 export const RESTORED_DOCUMENT = "backups/restored";
 
 /**
- * The name of the cluster document that holds the `FolderBook`. Backups exclude it, so a restored
+ * The name of the cluster document that holds the `BackupFolderRegistry`. Backups exclude it, so a restored
  * cluster starts a new one.
  */
 export const FOLDERS_DOCUMENT = "backups/folders";
@@ -133,7 +133,7 @@ export interface InheritedFolder {
 }
 
 /** A cluster's record of the backup folders that it owns or has inherited. */
-export interface FolderBook {
+export interface BackupFolderRegistry {
   /** The tokens that `owner.json` may contain, by the location of the cluster's own folder. */
   readonly tokens: Readonly<Record<string, readonly string[]>>;
   /** Undefined until a restored cluster has decided whether it replaces the source cluster. */
@@ -148,7 +148,7 @@ export interface FolderBook {
 }
 
 /** The backup members of the response to `cluster.status`. */
-export interface BackupFacts {
+export interface ClusterBackupInfo {
   /** Missing unless the responding node has a backup destination. */
   readonly backups?: BackupStatus | undefined;
   readonly restoredFrom?: RestoredBackup | undefined;

@@ -58,7 +58,7 @@ export interface DeadLetterList {
 }
 
 /** `POST /stet/events/destinations/{name}/dead-letters/resend` */
-export interface Resent {
+export interface ResendReply {
   readonly resent: number;
   /**
    * The number of events dropped because their key was destroyed. Nodes of earlier versions omit

@@ -29,7 +29,7 @@ export interface ImportStatus {
 }
 
 /** Names a row that `POST /stet/import/{import}/digests` reads back. */
-export type RowName<Id = string> =
+export type ImportRowKey<Id = string> =
   | { readonly kind: "state" | "promise"; readonly instance: string; readonly name: string }
   | {
       readonly kind: "invocation" | "entries";

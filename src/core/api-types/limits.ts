@@ -3,7 +3,7 @@
 export type LimitCause = "concurrency" | "rate" | "budget" | "back-off";
 
 /** A waiting call's position in the queue of a limit, and the reason for its wait. */
-export interface LimitPlace {
+export interface LimitQueuePosition {
   /** The level that blocks the call, such as `openai/acme`. */
   readonly path: string;
   /** The pattern of the rule that applies to the blocking level. */
@@ -51,7 +51,7 @@ export interface SlotHolder {
 }
 
 /** The usage of one rate or budget at a level. */
-export interface AmountUse {
+export interface QuotaUsage {
   readonly kind: "rate" | "budget";
   /** The rate or budget as written in rules, such as `500/1m`. */
   readonly name: string;
@@ -78,7 +78,7 @@ export interface LevelUse {
   readonly resets_at?: string | null;
   /** Some of the calls that hold the level's slots. Present only if requested. */
   readonly holders?: readonly SlotHolder[] | undefined;
-  readonly amounts: readonly AmountUse[];
+  readonly amounts: readonly QuotaUsage[];
   /** Set from a rejection until a call succeeds. The next call may start at `until`. */
   readonly back_off: { readonly since: string; readonly until: string } | null;
 }
@@ -99,7 +99,7 @@ export interface RuleUse {
   readonly held: number;
   readonly oldest_at: string | null;
   /** For each rate and budget, its usage at the level that has used the most. */
-  readonly amounts: readonly AmountUse[];
+  readonly amounts: readonly QuotaUsage[];
   /** The rule's busiest levels. */
   readonly levels: readonly LevelUse[];
 }

@@ -5,7 +5,7 @@
 import type { State } from "#core/filter-words/index";
 
 /** The progress of building the invocation index, which counts and lists are computed from. */
-export interface Indexing {
+export interface IndexProgress {
   /** The completed fraction, from 0 to 1. */
   readonly part: number;
   /** The number of invocations indexed so far. Always 0 for a restricted token. */
@@ -20,7 +20,7 @@ export interface Summary {
   /** All times are ISO 8601 strings, such as `2026-12-22T08:30:00.000Z`. */
   readonly as_of: string;
   /** Null once the index is built. Until then, only unfinished invocations are counted. */
-  readonly indexing: Indexing | null;
+  readonly indexing: IndexProgress | null;
   /** Set while the index is behind: later changes may be missing. */
   readonly behind_since?: string;
   /** A one-sentence summary, such as "4 keep failing, 5 wait for their turn." */
@@ -35,17 +35,17 @@ export interface Summary {
   /**
    * Failing or stuck invocations, grouped by cause. At most 200 causes, the most important first.
    */
-  readonly causes: readonly Cause[];
+  readonly causes: readonly ProblemCause[];
   /**
    * Ended invocations per minute of the last hour, and per half hour of the last day. The last
    * interval is still incomplete.
    */
-  readonly ended: { readonly last_hour: Ended; readonly last_day: Ended };
-  readonly due: Due;
+  readonly ended: { readonly last_hour: EndedCounts; readonly last_day: EndedCounts };
+  readonly due: DueCounts;
 }
 
 /** The number of invocations that ended in each interval. */
-export interface Ended extends OverTime {
+export interface EndedCounts extends CountSeries {
   /** For each entry of `counts`, the number that did not succeed. */
   readonly failed: readonly number[];
 }
@@ -54,11 +54,11 @@ export interface Ended extends OverTime {
  * The work that is due in each of the next 30 minutes. Sleeps and schedules are in `GET
  * /stet/outlook`.
  */
-export interface Due {
+export interface DueCounts {
   /** Calls that were sent with a delay. */
-  readonly starts: OverTime;
+  readonly starts: CountSeries;
   /** The next attempt of each invocation that keeps failing. */
-  readonly retries: OverTime;
+  readonly retries: CountSeries;
   /** The handler with the most delayed calls in one minute. */
   readonly most: {
     readonly service: string;
@@ -73,15 +73,15 @@ export interface HandlerSummary {
   readonly service: string;
   readonly handler: string;
   readonly counts: StateCounts;
-  readonly last_5_minutes: Pace;
-  readonly last_hour: Pace;
-  readonly last_day: Pace;
+  readonly last_5_minutes: CompletionStats;
+  readonly last_hour: CompletionStats;
+  readonly last_day: CompletionStats;
   /** Ended invocations in each of the last 60 minutes, the oldest first. */
   readonly per_minute: readonly number[];
 }
 
 /** Statistics of the invocations that ended in a time window. */
-export interface Pace {
+export interface CompletionStats {
   readonly ended: number;
   /** The number of ended invocations that did not succeed. */
   readonly failed: number;
@@ -107,7 +107,7 @@ export interface DeploymentUse {
 }
 
 /** A group of invocations that have the same problem. */
-export interface Cause {
+export interface ProblemCause {
   /**
    * `failing`, `paused` and `failed`: the invocations share an error. `queued`: they wait for a key
    * that is held. `waiting`: they are suspended, and their deployment was removed.
@@ -186,7 +186,7 @@ export interface IdPage {
 export interface InvocationList {
   readonly as_of: string;
   /** Null once the index is built. Until then, only unfinished invocations are listed. */
-  readonly indexing: Indexing | null;
+  readonly indexing: IndexProgress | null;
   /** Set while the index is behind: later changes may be missing. */
   readonly behind_since?: string;
   readonly invocations: readonly ListedInvocation[];
@@ -209,11 +209,11 @@ export interface InvocationList {
   /**
    * A histogram of when the matching invocations were accepted. Null if the request has `after`.
    */
-  readonly over_time: OverTime | null;
+  readonly over_time: CountSeries | null;
 }
 
 /** A time series of counts, for a small chart. */
-export interface OverTime {
+export interface CountSeries {
   readonly from: string;
   readonly step_ms: number;
   /** One count per interval, at most 60. */
@@ -221,7 +221,7 @@ export interface OverTime {
 }
 
 /** A business field: a value from the input, with the name that the service gives it. */
-export interface AboutField {
+export interface BusinessField {
   readonly name: string;
   /** A string without its quotes, or any other value as JSON. */
   readonly value: string;
@@ -231,8 +231,8 @@ export interface AboutField {
  * The business fields and payload previews of an invocation. Included with `about=true`, for roles
  * that may read payloads.
  */
-export interface About {
-  readonly about: readonly AboutField[];
+export interface PayloadSummary {
+  readonly about: readonly BusinessField[];
   /**
    * The beginning of the input as text, or null if there is none or it is no longer retained.
    * `result` is the same for the result.
@@ -244,7 +244,7 @@ export interface About {
 }
 
 /** One row of a list of invocations. */
-export interface ListedInvocation extends IndexedInvocation, Partial<About> {}
+export interface ListedInvocation extends IndexedInvocation, Partial<PayloadSummary> {}
 
 /** The fields of an invocation that the index stores. */
 export interface IndexedInvocation {
@@ -297,7 +297,7 @@ export type ShortInvocation = Pick<
  */
 export interface InvocationGroups {
   /** Null once the index is built and all invocations are counted. */
-  readonly indexing: Indexing | null;
+  readonly indexing: IndexProgress | null;
   readonly groups: readonly InvocationGroup[];
 }
 

@@ -87,7 +87,7 @@ export interface VerifiedPartition {
 }
 
 /** `partitions.verify` */
-export interface Verified {
+export interface VerifyPartitionsReply {
   readonly partitions: readonly VerifiedPartition[];
 }
 

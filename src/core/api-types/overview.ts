@@ -2,15 +2,15 @@
  * The responses of the routes that serve the console. This file has only types, so that the console
  * can import it.
  */
-import type { Cause, Indexing, KnownNote, OverTime, StateCounts } from "./lists.ts";
+import type { CountSeries, IndexProgress, KnownNote, ProblemCause, StateCounts } from "./lists.ts";
 
 /** `GET /stet/outlook`: the data for the start page that is not in the invocation index. */
 export interface Outlook {
   readonly as_of: string;
   /** Sleeps that end in each of the next 30 minutes. */
-  readonly timers: OverTime;
+  readonly timers: CountSeries;
   /** Calls that schedules make in each of the next 30 minutes. */
-  readonly scheduled_calls: OverTime;
+  readonly scheduled_calls: CountSeries;
   /**
    * False if some timers or scheduled calls were not counted, because there are too many or a
    * partition did not respond.
@@ -21,15 +21,15 @@ export interface Outlook {
   /** Schedules whose last call failed, at most 20; those that failed most often first. */
   readonly failing_schedules: readonly FailingSchedule[];
   /** Limits and groups at which calls make no progress, at most 50. Earlier versions omit it. */
-  readonly stalls?: readonly Cause[];
+  readonly stalls?: readonly ProblemCause[];
   /** The changes of the last 7 days, the newest first; at most 50. */
-  readonly changes: readonly Change[];
+  readonly changes: readonly RecentChange[];
   /** The releases rolled back in the last day, followed by the running ones; at most 5. */
-  readonly releases: readonly ReleaseNews[];
+  readonly releases: readonly ReleaseUpdate[];
 }
 
 /** A gradual release that the console's start page mentions. */
-export interface ReleaseNews {
+export interface ReleaseUpdate {
   readonly deployment_id: string;
   /** The services of the release, such as `Cart, Orders, Stock and 2 more`. */
   readonly subject: string;
@@ -75,7 +75,7 @@ export interface FailingSchedule {
 }
 
 /** A change that an operator or a deployment pipeline made. */
-export interface Change {
+export interface RecentChange {
   readonly at: string;
   readonly kind:
     | "deployment"
@@ -96,7 +96,7 @@ export interface Change {
 /** `GET /stet/traffic` */
 export interface Traffic {
   readonly as_of: string;
-  readonly indexing: Indexing | null;
+  readonly indexing: IndexProgress | null;
   /** Set while the index is behind: later changes may be missing. */
   readonly behind_since?: string;
   /**

@@ -22,7 +22,7 @@ export interface ServiceName {
 }
 
 /** One effect of a service's metadata, in words. */
-export interface InForce {
+export interface MetadataEffect {
   /** The service, such as `Chat`, or `Chat/say` if the effect applies only to that handler. */
   readonly subject: string;
   /** Such as "state expires after 6 minutes without a write". */
@@ -31,7 +31,7 @@ export interface InForce {
 
 /** The effects of a service's `stet.*` metadata. Empty lists are omitted. */
 export interface ServiceReport {
-  readonly in_force?: readonly InForce[] | undefined;
+  readonly in_force?: readonly MetadataEffect[] | undefined;
   /**
    * Warnings about metadata that has no effect or is unclear, and about limits that only the rules
    * or only the services name.

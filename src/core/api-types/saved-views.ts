@@ -4,14 +4,14 @@
  */
 
 /** The author and time of an entry. */
-export interface Signature {
+export interface Authorship {
   /** The name of a token or person. Null if the cluster has neither. */
   readonly by: string | null;
   readonly at: string;
 }
 
 /** `GET /stet/views`: a page of the console, saved under a name. */
-export interface SavedView extends Signature {
+export interface SavedView extends Authorship {
   readonly name: string;
   /** Path and query below `/ui/`, such as `invocations?show=failing`. */
   readonly link: string;
@@ -19,7 +19,7 @@ export interface SavedView extends Signature {
 }
 
 /** `GET /stet/known-causes`: a cause that an operator has marked as known. */
-export interface KnownCause extends Signature {
+export interface KnownCause extends Authorship {
   readonly fingerprint: string;
   readonly note: string;
   /** When the mark expires. */

@@ -55,13 +55,13 @@ export interface ScheduleList {
 }
 
 /** `POST /stet/schedules/{name}/trigger` */
-export interface Triggered {
+export interface TriggerScheduleReply {
   /** Null if the call has to wait for the previous one. */
   readonly invocation_id: string | null;
 }
 
 /** The reply to pausing or resuming many schedules. Both lists are sorted by name. */
-export interface JointChange {
+export interface BulkScheduleChange {
   readonly changed: readonly string[];
   /** The schedules that stay paused, because they were paused earlier or for another reason. */
   readonly left_paused: readonly string[];

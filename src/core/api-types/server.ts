@@ -1,7 +1,7 @@
 /** Replies about the server and its cluster. */
 
-import type { BackupFacts } from "./backups.ts";
-import type { InForce } from "./registry.ts";
+import type { ClusterBackupInfo } from "./backups.ts";
+import type { MetadataEffect } from "./registry.ts";
 
 /** `GET /version` */
 export interface VersionReply {
@@ -33,7 +33,7 @@ export interface PauseView {
 }
 
 /** `cluster.release`, `cluster.releaseServices` and `cluster.held` */
-export interface ReleaseReply {
+export interface ClusterResumeReply {
   /** False if there was nothing to resume. `cluster.held` omits it. */
   readonly wasPaused?: boolean;
   /** Missing unless the cluster is still paused. */
@@ -52,14 +52,14 @@ export interface UpgradePlan {
 export interface UpgradedService {
   readonly name: string;
   readonly deploymentId: string;
-  readonly effects: readonly InForce[];
+  readonly effects: readonly MetadataEffect[];
 }
 
 /**
  * The part of `GET /stet/cluster` that the console reads. The whole reply, `ClusterView`, is made
  * of the types of `cluster/`, which do not compile for a browser.
  */
-export interface ClusterOverview extends BackupFacts {
+export interface ClusterOverview extends ClusterBackupInfo {
   readonly answeredBy: number;
   readonly nodes: readonly ClusterNode[];
   readonly partitions: readonly Partition[];

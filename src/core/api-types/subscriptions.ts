@@ -28,7 +28,7 @@ export interface StreamBody {
   readonly lag: number | null;
 }
 
-export interface TroubleBody {
+export interface SubscriptionProblemBody {
   /** Empty if the problem concerns the whole source. */
   readonly stream: string;
   readonly node: number;
@@ -48,7 +48,7 @@ export interface SubscriptionStatus extends SubscriptionBody {
    */
   readonly refused: number;
   readonly streams: readonly StreamBody[];
-  readonly troubles: readonly TroubleBody[];
+  readonly troubles: readonly SubscriptionProblemBody[];
   readonly created_at: string;
 }
 
@@ -58,7 +58,7 @@ export interface SubscriptionList {
 }
 
 /** The reply to a seek, with the new offset of each stream. */
-export interface SoughtSubscription extends SubscriptionBody {
+export interface SeekSubscriptionReply extends SubscriptionBody {
   readonly offsets: Readonly<Record<string, number>>;
 }
 

@@ -26,7 +26,7 @@
 import type { State } from "#core/filter-words/index";
 import type { StepKind } from "#core/journal/step-kinds";
 import type { ObjectExpiry } from "./expiry.ts";
-import type { HoldKind, LimitPlace, SlotHolder } from "./limits.ts";
+import type { HoldKind, LimitQueuePosition, SlotHolder } from "./limits.ts";
 import type { UsualRun } from "./lists.ts";
 
 /** A part of a sentence. Concatenating the `text` of all parts gives the sentence. */
@@ -180,7 +180,7 @@ export type WaitingFor = {
       readonly limit: number | null;
       /** Some of the calls that hold these slots. Lists omit them. */
       readonly holders?: readonly SlotHolder[];
-    } & Partial<LimitPlace>)
+    } & Partial<LimitQueuePosition>)
   /**
    * The invocation's group: it waits for another call's result, or to run itself. `mode` is the way
    * in which the group combines calls.
@@ -264,7 +264,7 @@ export interface FailedAttempt extends FailureView {
  * The categories that an invocation spends time on: kinds of steps, the `queue` before the first
  * attempt, and the time `between` steps.
  */
-export type SpentOn =
+export type TimeCategory =
   | Extract<StepKind, "run" | "call" | "attach" | "sleep" | "get-promise" | "signal">
   | "queue"
   | "between";
@@ -288,7 +288,7 @@ export interface TimingView {
  * differ only in those are grouped.
  */
 interface NamedSteps {
-  readonly kind: SpentOn;
+  readonly kind: TimeCategory;
   /** The name of the steps: `Service / handler` for a call, and empty for awakeables. */
   readonly name: string;
   readonly count: number;
@@ -479,7 +479,7 @@ export interface CallBody {
 }
 
 /** The response to `POST /stet/invocations`, sent as soon as the call is durable. */
-export interface Called {
+export interface CallAcceptedReply {
   readonly id: string;
   /** False if an invocation already existed for the idempotency key or workflow key. */
   readonly is_new: boolean;
@@ -507,7 +507,7 @@ export interface CompleteBody {
 }
 
 /** The response to `POST /stet/invocations/{id}/complete`. */
-export interface Completed {
+export interface CompleteReply {
   readonly completed:
     | { readonly awakeable: string }
     | { readonly promise: string }
@@ -536,7 +536,7 @@ export interface PayloadPage {
 }
 
 /** The response to a rerun, with the id of the new invocation. */
-export interface Rerun {
+export interface RerunReply {
   readonly id: string;
 }
 

@@ -50,7 +50,7 @@ export function findProblems(status: StatusReply): ClusterProblems {
 
 /** Returns the nodes' notices: conditions that may need action, but leave the cluster healthy. */
 export function findNotices({ nodes }: StatusReply): readonly ClusterProblem[] {
-  return sayOnce(
+  return mergeFindings(
     nodes.flatMap((node) =>
       ((node.isAlive && node.report?.notices) || []).map((notice) => ({
         node,
@@ -96,7 +96,7 @@ function problemsOfNodes(nodes: readonly StatusNodeReply[]): ClusterProblem[] {
       add(node, describeCondition(condition), condition.action);
     }
   }
-  return sayOnce(findings);
+  return mergeFindings(findings);
 }
 
 /** Describes a condition, as text to append to a node's name. */
@@ -107,7 +107,7 @@ function describeCondition(condition: Condition): string {
 }
 
 /** Merges findings with the same text into one problem that names all their nodes. */
-function sayOnce(findings: readonly Finding[]): ClusterProblem[] {
+function mergeFindings(findings: readonly Finding[]): ClusterProblem[] {
   const found = new Map<string, { readonly nodes: string[]; readonly action?: string }>();
   for (const { node, text, action } of findings) {
     const name = `N${node.nodeId} ("${node.nodeName}")`;

@@ -4,7 +4,7 @@
  */
 
 /** The fields that tell which machine a node runs on. */
-export interface Neighbour {
+export interface NodeOnMachine {
   readonly nodeName: string;
   /**
    * The name of the first node on the same machine. Missing if the node is alone on its machine.
@@ -18,7 +18,9 @@ export interface Machine<Node> {
 }
 
 /** Returns the machines in the order of their first nodes, each with its nodes sorted by name. */
-export function groupByMachine<Node extends Neighbour>(nodes: readonly Node[]): Machine<Node>[] {
+export function groupByMachine<Node extends NodeOnMachine>(
+  nodes: readonly Node[],
+): Machine<Node>[] {
   const machines = Map.groupBy(nodes, ({ machine, nodeName }) => machine ?? nodeName);
   const isNumeric = { numeric: true };
   return [...machines].map(([name, members]) => ({
@@ -30,6 +32,6 @@ export function groupByMachine<Node extends Neighbour>(nodes: readonly Node[]): 
 }
 
 /** Whether any machine runs several nodes. */
-export function haveNeighbours(machines: readonly Machine<unknown>[]): boolean {
+export function hasSharedMachine(machines: readonly Machine<unknown>[]): boolean {
   return machines.some(({ nodes }) => nodes.length > 1);
 }

@@ -1,12 +1,12 @@
 import type { StatusReply } from "#cluster";
-import type { BackupFacts } from "#core/api-types/backups";
+import type { ClusterBackupInfo } from "#core/api-types/backups";
 import type { PauseView } from "#core/api-types/server";
 import type { ConditionCode } from "#core/conditions/condition-table";
 import { type ClusterProblem, findNotices, findProblems } from "./cluster-problems.ts";
 import { countPartitions, type PartitionCounts } from "./count-partitions.ts";
 
 /** The cluster's status with derived counts and problems, as scripts and the console receive it. */
-export interface ClusterView extends StatusReply, BackupFacts {
+export interface ClusterView extends StatusReply, ClusterBackupInfo {
   readonly counts: PartitionCounts;
   /** The messages of the problems that prevent some calls from being served. */
   readonly outages: readonly string[];

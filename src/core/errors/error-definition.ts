@@ -42,7 +42,7 @@ const USUAL_GRPC_STATUSES: Readonly<Record<number, GrpcStatus>> = {
 /**
  * The HTTP statuses whose errors are retryable by default. An error's definition can override this.
  */
-const PASSING_STATUSES: ReadonlySet<number> = new Set([408, 425, 429, 470, 503]);
+const RETRYABLE_STATUSES: ReadonlySet<number> = new Set([408, 425, 429, 470, 503]);
 
 /** The definition of one error code. */
 export interface ErrorDefinition {
@@ -70,7 +70,7 @@ export function defineErrors<Code extends string>(
 ): Readonly<Record<Code, ErrorDefinition>> {
   const complete = (row: ErrorRow): ErrorDefinition => ({
     grpc: USUAL_GRPC_STATUSES[row.status] ?? "FAILED_PRECONDITION",
-    retryable: PASSING_STATUSES.has(row.status),
+    retryable: RETRYABLE_STATUSES.has(row.status),
     ...row,
   });
   const completed = Object.entries<ErrorRow>(rows).map(([code, row]) => [code, complete(row)]);

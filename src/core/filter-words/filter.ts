@@ -29,7 +29,7 @@ export function isPayloadField(field: string): field is PayloadField {
 }
 
 /** A wildcard pattern, as its literal parts. Any text may occur between consecutive parts. */
-export interface Pattern {
+export interface TextPattern {
   readonly parts: readonly string[];
 }
 
@@ -50,21 +50,21 @@ export const WAITS = [
   /** A call whose result will never arrive, because a restore lost it. */
   "lost",
 ] as const;
-export type Wait = (typeof WAITS)[number];
+export type FilterWaitKind = (typeof WAITS)[number];
 
 /** A point in time: relative to now, or absolute such as `2026-12-24T18:00:00Z`. */
-export type Moment = { readonly agoMs: number } | { readonly time: string };
+export type FilterTime = { readonly agoMs: number } | { readonly time: string };
 
 /** One condition of a filter. If it has several values, any of them may match. */
-export type Condition =
+export type FilterCondition =
   | { readonly field: "state"; readonly values: readonly State[] }
-  | { readonly field: "waits"; readonly values: readonly Wait[] }
-  | { readonly field: TextField; readonly values: readonly Pattern[] }
+  | { readonly field: "waits"; readonly values: readonly FilterWaitKind[] }
+  | { readonly field: TextField; readonly values: readonly TextPattern[] }
   /**
    * Compares the time at which the invocation was accepted, or with `isOfEnd` the time at which it
    * ended.
    */
-  | { readonly field: "since" | "until"; readonly moment: Moment; readonly isOfEnd?: true }
+  | { readonly field: "since" | "until"; readonly moment: FilterTime; readonly isOfEnd?: true }
   /**
    * Compares the milliseconds from the first attempt to the end (`took`), or the number of attempts
    * (`tries`).
@@ -76,7 +76,7 @@ export type Condition =
     };
 
 /** A condition that may be negated. */
-export type Term = Condition & { readonly isNot: boolean };
+export type FilterTerm = FilterCondition & { readonly isNot: boolean };
 
 /** The sort orders of a list of invocations. The first is the default. */
 export const SORTS = ["newest", "oldest", "changed", "longest", "tries"] as const;

@@ -1,4 +1,4 @@
-import type { Pattern } from "./filter.ts";
+import type { TextPattern } from "./filter.ts";
 
 /**
  * Returns the ranges of `text` that match any literal part of the patterns, ignoring case. The
@@ -6,7 +6,7 @@ import type { Pattern } from "./filter.ts";
  */
 export function findText(
   text: string,
-  patterns: readonly Pattern[],
+  patterns: readonly TextPattern[],
 ): readonly (readonly [start: number, end: number])[] {
   const parts = patterns.flatMap((pattern) => pattern.parts).filter((part) => part !== "");
   if (parts.length === 0) return [];

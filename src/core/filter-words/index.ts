@@ -3,24 +3,24 @@
  * folder is pure: it depends on neither SQL nor the console.
  */
 export type {
-  Condition,
-  Moment,
-  Pattern,
+  FilterCondition,
+  FilterTerm,
+  FilterTime,
+  FilterWaitKind,
   PayloadField,
   Sort,
-  Term,
   TextField,
-  Wait,
+  TextPattern,
 } from "./filter.ts";
 export { isPayloadField, SORTS, TEXT_FIELDS } from "./filter.ts";
 export { findText } from "./find-text.ts";
 export { type ParsedFilter, parseFilter } from "./parse-filter.ts";
 export { printWord } from "./print-word.ts";
 export type {
-  GroupsQuestion,
-  IdsQuestion,
-  ListQuestion,
-  Question,
-  UsualQuestion,
+  IndexQuery,
+  InvocationGroupsQuery,
+  InvocationIdsQuery,
+  InvocationListQuery,
+  UsualRunQuery,
 } from "./question.ts";
 export { ENDED, STATE_WORDS, STATES, type State, UNFINISHED } from "./states.ts";

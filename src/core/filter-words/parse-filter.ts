@@ -1,16 +1,16 @@
 import { parseDurationMs } from "#base/duration";
 import { DurationError } from "#base/duration-error";
 import {
-  type Condition,
-  type Moment,
-  type Pattern,
+  type FilterCondition,
+  type FilterTerm,
+  type FilterTime,
+  type FilterWaitKind,
   TEXT_FIELDS,
-  type Term,
   type TextField,
+  type TextPattern,
   WAITS,
-  type Wait,
 } from "./filter.ts";
-import { splitWords, type Word } from "./split-words.ts";
+import { type FilterWord, splitWords } from "./split-words.ts";
 import { STATE_WORDS } from "./states.ts";
 
 /**
@@ -18,7 +18,7 @@ import { STATE_WORDS } from "./states.ts";
  * invalid.
  */
 export type ParsedFilter =
-  | { readonly ok: true; readonly terms: readonly Term[] }
+  | { readonly ok: true; readonly terms: readonly FilterTerm[] }
   | { readonly ok: false; readonly problem: string };
 
 const TEXT_MAX = 4_000;
@@ -66,11 +66,11 @@ function fail(problem: string): ParsedFilter {
   return { ok: false, problem };
 }
 
-function hasInnerStar({ parts }: Pattern): boolean {
+function hasInnerStar({ parts }: TextPattern): boolean {
   return parts.filter((part) => part !== "").length > 1;
 }
 
-function conditionOf(word: Word): Condition {
+function conditionOf(word: FilterWord): FilterCondition {
   const { name: written, values, isQuoted } = word;
   if (values.length > VALUES_MAX) {
     throw new WordError(`A word has at most ${VALUES_MAX} values`);
@@ -96,24 +96,24 @@ function conditionOf(word: Word): Condition {
 
 const STATES = [...STATE_WORDS.keys()];
 
-function statesOf(values: readonly Pattern[]) {
+function statesOf(values: readonly TextPattern[]) {
   const known = values.map((value) => STATE_WORDS.get(textOf(value).toLowerCase()));
   const found = known.filter((states) => states !== undefined);
   return found.length === known.length && found.length > 0 ? [...new Set(found.flat())] : undefined;
 }
 
-function waitOf(value: Pattern, word: Word): Wait {
+function waitOf(value: TextPattern, word: FilterWord): FilterWaitKind {
   const text = textOf(value).toLowerCase();
   return WAITS.find((wait) => wait === text) ?? unknown(word, WAITS);
 }
 
-function momentOf(word: Word): Moment {
+function momentOf(word: FilterWord): FilterTime {
   const text = singleOf(word);
   if (TIME.test(text)) return { time: text.toUpperCase() };
   return { agoMs: durationOf(word, text) };
 }
 
-function comparisonOf(name: "took" | "tries", word: Word) {
+function comparisonOf(name: "took" | "tries", word: FilterWord) {
   const [, sign, text = ""] = COMPARED.exec(singleOf(word)) ?? [];
   const comparison = sign === "<" ? ("below" as const) : ("at-least" as const);
   if (name === "took") return { comparison, limit: durationOf(word, text) };
@@ -123,7 +123,7 @@ function comparisonOf(name: "took" | "tries", word: Word) {
   return { comparison, limit: Number(text) + (sign === ">" ? 1 : 0) };
 }
 
-function durationOf(word: Word, text: string): number {
+function durationOf(word: FilterWord, text: string): number {
   try {
     return parseDurationMs(text);
   } catch (error) {
@@ -132,16 +132,16 @@ function durationOf(word: Word, text: string): number {
   }
 }
 
-function singleOf({ name, values }: Word): string {
+function singleOf({ name, values }: FilterWord): string {
   if (values.length > 1) throw new WordError(`"${name}:" takes one value`);
   return values[0] === undefined ? "" : textOf(values[0]);
 }
 
-function unknown(word: Word, known: readonly string[]): never {
+function unknown(word: FilterWord, known: readonly string[]): never {
   throw new WordError(`"${word.name}:" knows ${known.join(", ")}`);
 }
 
-function textOf({ parts }: Pattern): string {
+function textOf({ parts }: TextPattern): string {
   return parts.join("*");
 }
 

@@ -1,19 +1,19 @@
-import type { Sort, Term } from "./filter.ts";
+import type { FilterTerm, Sort } from "./filter.ts";
 
 /** A query over all invocations, from the console or the CLI. The response is JSON. */
-export type Question =
-  | SummaryQuestion
-  | TrafficQuestion
-  | ListQuestion
-  | IdsQuestion
-  | GroupsQuestion
-  | UsualQuestion;
+export type IndexQuery =
+  | SummaryQuery
+  | TrafficQuery
+  | InvocationListQuery
+  | InvocationIdsQuery
+  | InvocationGroupsQuery
+  | UsualRunQuery;
 
 /**
  * Options of a query that clients poll. Expensive figures in a repeated response may be a few
  * seconds old.
  */
-interface Renewable {
+interface PolledQuery {
   readonly isRenewal?: boolean;
   /**
    * The maximum time to wait for the index. Until it is built, the response covers only unfinished
@@ -23,7 +23,7 @@ interface Renewable {
 }
 
 /** Requests the summary: counts, rates and the causes of problems. */
-export interface SummaryQuestion extends Renewable {
+export interface SummaryQuery extends PolledQuery {
   readonly kind: "summary";
   /**
    * The ids of removed deployments. A waiting invocation that started on one of them may have lost
@@ -33,12 +33,12 @@ export interface SummaryQuestion extends Renewable {
 }
 
 /** Requests the call counts between callers and services. */
-export interface TrafficQuestion extends Renewable {
+export interface TrafficQuery extends PolledQuery {
   readonly kind: "traffic";
 }
 
 /** Requests the statistics of a handler's successful invocations. */
-export interface UsualQuestion {
+export interface UsualRunQuery {
   readonly kind: "usual";
   readonly service: string;
   readonly handler: string;
@@ -46,8 +46,8 @@ export interface UsualQuestion {
   readonly except: string;
 }
 
-interface OperationQuestion {
-  readonly terms: readonly Term[];
+interface OperationQuery {
+  readonly terms: readonly FilterTerm[];
   /** Omits calls that took their result from another invocation that also matches. */
   readonly onlyRuns?: boolean;
 }
@@ -56,12 +56,12 @@ interface OperationQuestion {
  * Requests the counts of matching invocations, grouped by the properties that decide whether an
  * operation can change them.
  */
-export interface GroupsQuestion extends OperationQuestion {
+export interface InvocationGroupsQuery extends OperationQuery {
   readonly kind: "groups";
 }
 
 /** Requests the ids of the invocations that an operation will change, the oldest first. */
-export interface IdsQuestion extends OperationQuestion {
+export interface InvocationIdsQuery extends OperationQuery {
   readonly kind: "ids";
   /** The `next_page` of the previous page. */
   readonly after: string | undefined;
@@ -69,9 +69,9 @@ export interface IdsQuestion extends OperationQuestion {
 }
 
 /** Requests a page of matching invocations, for display. */
-export interface ListQuestion extends Renewable {
+export interface InvocationListQuery extends PolledQuery {
   readonly kind: "list";
-  readonly terms: readonly Term[];
+  readonly terms: readonly FilterTerm[];
   readonly sort: Sort;
   /** The `next_page` of the previous page. */
   readonly after: string | undefined;

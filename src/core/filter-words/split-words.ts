@@ -1,4 +1,4 @@
-import type { Pattern } from "./filter.ts";
+import type { TextPattern } from "./filter.ts";
 
 /**
  * The wildcard characters. Lists shorten ids and errors with `…`, so accepting it lets users paste
@@ -7,11 +7,11 @@ import type { Pattern } from "./filter.ts";
 const ANYTHING: ReadonlySet<string> = new Set(["*", "…"]);
 
 /** A filter word as written: `-name:value,value`. */
-export interface Word {
+export interface FilterWord {
   readonly isNot: boolean;
   /** Undefined for a bare word. */
   readonly name: string | undefined;
-  readonly values: readonly Pattern[];
+  readonly values: readonly TextPattern[];
   /**
    * True if the value begins with a quote. A bare word is then search text, never the name of a
    * state.
@@ -23,8 +23,8 @@ export interface Word {
  * Splits a filter into words at spaces. Quotes preserve spaces, a backslash escapes the next
  * character, and `*` or `…` is a wildcard. Returns undefined if a quote is not closed.
  */
-export function splitWords(text: string): readonly Word[] | undefined {
-  const words: Word[] = [];
+export function splitWords(text: string): readonly FilterWord[] | undefined {
+  const words: FilterWord[] = [];
   const reader = new WordReader(text);
   for (;;) {
     const word = reader.next();
@@ -42,14 +42,14 @@ class WordReader {
     this.#text = text;
   }
 
-  next(): Word | "end" | "open" {
+  next(): FilterWord | "end" | "open" {
     while (isSpace(this.#text[this.#at])) this.#at++;
     if (this.#at >= this.#text.length) return "end";
     const isNot = this.#take("-");
     const name = /^(?:ended-)?[a-z]+(?=:)/i.exec(this.#text.slice(this.#at))?.[0];
     if (name !== undefined) this.#at += name.length + 1;
     const isQuoted = this.#text[this.#at] === '"';
-    const values: Pattern[] = [];
+    const values: TextPattern[] = [];
     do {
       const value = this.#value();
       if (value === undefined) return "open";
@@ -68,7 +68,7 @@ class WordReader {
    * Reads a value up to the next unquoted space or comma. Returns undefined if a quote is not
    * closed.
    */
-  #value(): Pattern | undefined {
+  #value(): TextPattern | undefined {
     const parts = [""];
     let isOpen = false;
     for (; this.#at < this.#text.length; this.#at++) {

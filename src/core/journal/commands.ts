@@ -216,7 +216,7 @@ const NAMES = new Map(
 );
 
 /** Returns the traits of a command type, or undefined if the type is not a known command. */
-export function traitsOf(type: number): Traits | undefined {
+export function traitsOfCommand(type: number): Traits | undefined {
   const name = NAMES.get(type);
   return name && COMMANDS[name];
 }

@@ -14,7 +14,7 @@ import {
   payloadOfCommand,
   type StepDetails,
   type StepTarget,
-  traitsOf,
+  traitsOfCommand,
 } from "./commands.ts";
 import { nameOfSignal, outcomeOf } from "./outcome.ts";
 import type { StepKind } from "./step-kinds.ts";
@@ -53,7 +53,7 @@ export function describeEntry(
   id: InvocationId,
   { type, body }: Pick<JournalEntry, "type" | "body">,
 ): EntryDetails {
-  const kind = traitsOf(type)?.kind ?? "other";
+  const kind = traitsOfCommand(type)?.kind ?? "other";
   try {
     if (isNotificationType(type)) return { ...NOTHING, ...describeNotification(id, body) };
     const completionIds = completionIdsOfCommand(type, body);

@@ -1,14 +1,14 @@
 /** Describes the steps and states of invocations once, for every API and page that shows them. */
 export type { StepTarget } from "./commands.ts";
-export { printCommand, traitsOf } from "./commands.ts";
+export { printCommand, traitsOfCommand } from "./commands.ts";
 export type { EntryDetails } from "./describe-entry.ts";
 export { describeEntry, payloadOf } from "./describe-entry.ts";
 export type { EntryPrinter } from "./entry-printer.ts";
 export { flattenFuture } from "./flatten-future.ts";
-export type { OriginalStatus } from "./invocation-state.ts";
-export { originalStatusOf, stateOf } from "./invocation-state.ts";
+export type { RestateStatus } from "./invocation-state.ts";
+export { restateStatusOf, stateOf } from "./invocation-state.ts";
 export { nameOfSignal } from "./outcome.ts";
 export { findStaleState, type StaleValue } from "./stale-state.ts";
-export { factsOfKind, type StepKind } from "./step-kinds.ts";
+export { type StepKind, traitsOfStepKind } from "./step-kinds.ts";
 export { type Step, StepReader, stepsIn, targetOf } from "./step-reader.ts";
-export { criticalPath, groupOf, patternOf, type Span } from "./step-times.ts";
+export { criticalPath, stepGroupKeyOf, stepNamePatternOf, type TimeSpan } from "./step-times.ts";

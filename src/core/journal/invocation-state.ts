@@ -3,7 +3,7 @@ import type { State } from "#core/filter-words/index";
 import type { CompletedStatus, InvocationStatus } from "#core/model/index";
 
 /** The invoker's status of the attempts of a running invocation. */
-interface AttemptFacts {
+interface AttemptProgress {
   readonly phase: "running" | "backing-off" | "ready";
   readonly retryCount: number;
   /** True if no attempt has made progress since the last failure. */
@@ -13,7 +13,7 @@ interface AttemptFacts {
 /** Returns the state that users see in the console, in lists and on the command line. */
 export function stateOf(
   status: InvocationStatus,
-  attempt: AttemptFacts | undefined,
+  attempt: AttemptProgress | undefined,
   { isIdle }: { readonly isIdle: boolean },
 ): State {
   switch (status.kind) {
@@ -34,15 +34,15 @@ export function stateOf(
 }
 
 /** The status in Restate's terms, which SQL and gRPC report. */
-export type OriginalStatus =
+export type RestateStatus =
   | Exclude<InvocationStatus["kind"], "inboxed" | "invoked">
-  | AttemptFacts["phase"]
+  | AttemptProgress["phase"]
   | "pending";
 
-export function originalStatusOf(
+export function restateStatusOf(
   status: InvocationStatus,
-  attempt: AttemptFacts | undefined,
-): OriginalStatus {
+  attempt: AttemptProgress | undefined,
+): RestateStatus {
   if (status.kind === "inboxed") return "pending";
   if (status.kind !== "invoked") return status.kind;
   const { phase = "ready", retryCount = 0 } = attempt ?? {};

@@ -10,12 +10,12 @@ import {
 } from "#core/model/index";
 
 /** The result or the failure of a step. Both are absent if the step produced no value. */
-export interface Outcome {
+export interface StepOutcome {
   readonly result?: Uint8Array | undefined;
   readonly failure?: Failure;
 }
 
-export function outcomeOf(result: NotificationResult): Outcome {
+export function outcomeOf(result: NotificationResult): StepOutcome {
   if (result.kind === "success") return { result: result.value };
   if (result.kind === "failure") return { failure: result.failure };
   return result.kind === "state-keys" ? { result: keysAsJson(result.keys) } : {};

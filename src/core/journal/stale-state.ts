@@ -1,7 +1,7 @@
 /** Finds where the state that a handler has seen in its steps differs from its object's state. */
 import { decodeJson } from "#base/json-bytes";
 import { compareBytes, type InvocationId, type JournalEntry } from "#core/model/index";
-import { factsOfKind } from "./step-kinds.ts";
+import { traitsOfStepKind } from "./step-kinds.ts";
 import { type Step, StepReader } from "./step-reader.ts";
 
 /** A state key whose value differs from the one that the steps last read or wrote. */
@@ -48,7 +48,7 @@ function knownFrom(steps: readonly Step[]) {
   let values = new Map<string, StaleValue["seen"]>();
   let isWhole = false;
   for (const { kind, name, input, result, endMs } of steps) {
-    const { state } = factsOfKind(kind);
+    const { state } = traitsOfStepKind(kind);
     if (kind === "clear-all-state") [values, isWhole] = [new Map(), true];
     else if (state === "writes") values.set(name, input);
     else if (state === "reads" && endMs !== undefined) values.set(name, result);

@@ -1,6 +1,6 @@
 /** The kinds of steps, as the admin API names them for the console, which imports this file too. */
 
-interface StepKindFacts {
+interface StepKindTraits {
   /** The label that the console shows, if it differs from the name of the kind. */
   readonly word?: string;
   /** The handler is idle while the step is pending. */
@@ -33,11 +33,11 @@ export const STEP_KINDS = {
   cancel: {},
   /** An entry that a later version wrote. */
   other: {},
-} as const satisfies Readonly<Record<string, StepKindFacts>>;
+} as const satisfies Readonly<Record<string, StepKindTraits>>;
 
 export type StepKind = keyof typeof STEP_KINDS;
 
 /** Returns the traits of a step kind. Unknown kinds, which a newer server may send, have none. */
-export function factsOfKind(kind: string): StepKindFacts {
-  return (STEP_KINDS as Readonly<Record<string, StepKindFacts>>)[kind] ?? {};
+export function traitsOfStepKind(kind: string): StepKindTraits {
+  return (STEP_KINDS as Readonly<Record<string, StepKindTraits>>)[kind] ?? {};
 }

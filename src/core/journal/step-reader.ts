@@ -94,7 +94,7 @@ export class StepReader {
   }
 
   /** Returns the entry index of the n-th command, or null if that is not recorded. */
-  placeOf(commandIndex: number | undefined): number | null {
+  entryIndexOf(commandIndex: number | undefined): number | null {
     return this.#commands[commandIndex ?? -1] ?? null;
   }
 

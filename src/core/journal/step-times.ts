@@ -1,6 +1,6 @@
 /** Analyses where an invocation spends its time. The console imports this file too. */
 
-export interface Span {
+export interface TimeSpan {
   readonly startMs: number;
   readonly endMs: number;
 }
@@ -9,7 +9,7 @@ export interface Span {
  * Returns the steps that determined the total duration, in order: the step that ended last, the
  * last step to end before that one began, and so on. Speeding up any other step would not help.
  */
-export function criticalPath<T extends Span>(spans: readonly T[]): readonly T[] {
+export function criticalPath<T extends TimeSpan>(spans: readonly T[]): readonly T[] {
   const latestFirst = spans
     .filter(({ startMs, endMs }) => endMs > startMs)
     .sort((left, right) => right.endMs - left.endMs || left.startMs - right.startMs);
@@ -23,7 +23,7 @@ export function criticalPath<T extends Span>(spans: readonly T[]): readonly T[] 
 const NAME_LENGTH_MAX = 200;
 
 /** Replaces the words that contain digits: `fetch page 7` becomes `fetch page …`. */
-export function patternOf(name: string): string {
+export function stepNamePatternOf(name: string): string {
   return name
     .slice(0, NAME_LENGTH_MAX)
     .replaceAll(/[\w-]+/g, (word) => (/\d/.test(word) ? "…" : word));
@@ -33,6 +33,12 @@ export function patternOf(name: string): string {
  * Returns a key that is equal for steps that do the same work, within one invocation and across the
  * invocations of a handler.
  */
-export function groupOf({ kind, name }: { readonly kind: string; readonly name: string }): string {
-  return `${kind} ${kind === "call" ? name : patternOf(name)}`;
+export function stepGroupKeyOf({
+  kind,
+  name,
+}: {
+  readonly kind: string;
+  readonly name: string;
+}): string {
+  return `${kind} ${kind === "call" ? name : stepNamePatternOf(name)}`;
 }

@@ -4,7 +4,7 @@
  */
 
 /** A codec for a protobuf message with the fields of `T`. */
-export interface Message<T> {
+export interface ProtoMessage<T> {
   /** Fields that are undefined are left out. */
   encode(fields: Partial<T>): Buffer;
   /**
@@ -22,9 +22,9 @@ export async function loadMessages(): Promise<void> {
 }
 
 /** Returns the codec of the message with this full name. */
-export function messageOf<T extends object>(name: string): Message<T> {
-  let known: Message<T> | undefined;
-  const message = (): Message<T> => {
+export function messageOf<T extends object>(name: string): ProtoMessage<T> {
+  let known: ProtoMessage<T> | undefined;
+  const message = (): ProtoMessage<T> => {
     known ??= (codec as NonNullable<typeof codec>).findMessage<T>(name);
     return known;
   };

@@ -8,10 +8,10 @@ import deployment from "#proto/deployment.json" with { type: "json" };
 import ingestion from "#proto/ingestion.json" with { type: "json" };
 import ingress from "#proto/ingress.json" with { type: "json" };
 import wrappers from "#proto/wrappers.json" with { type: "json" };
-import type { Message } from "./message.ts";
+import type { ProtoMessage } from "./message.ts";
 
 /** Finds a message by its full name. */
-type Find = <T extends object>(name: string) => Message<T>;
+type Find = <T extends object>(name: string) => ProtoMessage<T>;
 
 /**
  * Returns a lookup for the messages in a file made by `pbjs -t json`. Fields keep the names that

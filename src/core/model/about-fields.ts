@@ -48,7 +48,7 @@ export function parseValuePath(text: string): AboutPath["path"] | undefined {
 function readSteps(written: string): AboutPath["path"] | undefined {
   const steps = [...written.matchAll(STEP)];
   if (steps.map(([step]) => step).join("") !== written) return undefined;
-  return steps.map(([, member, place, quoted]) => member ?? quoted ?? Number(place));
+  return steps.map(([, member, index, quoted]) => member ?? quoted ?? Number(index));
 }
 
 function readField(text: string): AboutPath | undefined {

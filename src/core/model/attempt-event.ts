@@ -1,6 +1,6 @@
 import type { JournalCommand } from "./command.ts";
 import type { Failure, InvocationResult } from "./failure.ts";
-import type { FailureNote, Rejection } from "./flow.ts";
+import type { AttemptFailureReport, BackOffError } from "./flow.ts";
 import type { Future } from "./future.ts";
 import type { DeploymentId } from "./ids.ts";
 
@@ -47,7 +47,7 @@ export type AttemptEvent =
       /** Respond with ProposeRunCompletionAck instead of the full notification (protocol v7). */
       readonly ackOnly: boolean;
       /** Set if the step failed terminally with an error that makes a limit back off. */
-      readonly rejection?: Rejection | undefined;
+      readonly rejection?: BackOffError | undefined;
     }
   | {
       readonly kind: "suspend";
@@ -59,7 +59,7 @@ export type AttemptEvent =
        */
       readonly earlierRaces?: Future | undefined;
     }
-  | ({ readonly kind: "end" } & EndNote)
+  | ({ readonly kind: "end" } & EndOptions)
   | {
       readonly kind: "fail-attempt";
       readonly cause: AttemptFailure;
@@ -69,7 +69,7 @@ export type AttemptEvent =
        */
       readonly isOwnEvent?: boolean | undefined;
       /** Only for an invocation under a limit. */
-      readonly limits?: FailureNote | undefined;
+      readonly limits?: AttemptFailureReport | undefined;
     }
   /** The deployment has started the work that limits granted in the records up to this index. */
   | { readonly kind: "started"; readonly upTo: number }
@@ -84,10 +84,10 @@ export type AttemptEvent =
        */
       readonly isAskedFor?: boolean | undefined;
     }
-  | ({ readonly kind: "fail"; readonly failure: Failure } & EndNote);
+  | ({ readonly kind: "fail"; readonly failure: Failure } & EndOptions);
 
 /** Options for recording the end of an invocation. */
-export interface EndNote {
+export interface EndOptions {
   /** Store whether the invocation failed because it was cancelled. Earlier versions cannot. */
   readonly notesCancel?: boolean | undefined;
 }

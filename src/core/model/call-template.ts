@@ -6,7 +6,7 @@ import { type AboutPath, parseValuePath } from "./about-fields.ts";
 import { type ContractPath, canonicalValue } from "./contract-path.ts";
 import type { Header } from "./journal-entry.ts";
 import { findJsonValue, NOT_JSON, parseScalar } from "./json-scan.ts";
-import { findValueProblem } from "./scope-name.ts";
+import { findScopeNameProblem } from "./scope-name.ts";
 import { sha256 } from "./sha256.ts";
 
 /** A reference to a value of a call. `text` is the reference as written between the braces. */
@@ -28,7 +28,7 @@ export type Parsed<T> =
   | { readonly ok: false; readonly problem: string };
 
 /** The parts of a call that templates can read, before encryption. */
-export interface CallFacts {
+export interface TemplateInput {
   readonly key: string | undefined;
   readonly scope: string | undefined;
   readonly headers: readonly Header[];
@@ -51,8 +51,8 @@ export function compileTemplate(text: string): Parsed<Template> {
   }
   const parts: (string | TemplateField)[] = [];
   // The pieces at odd indexes were between braces.
-  for (const [place, piece] of text.split(/\{([^{}]*)\}/).entries()) {
-    const part = place % 2 === 0 ? piece : parseField(piece.trim());
+  for (const [index, piece] of text.split(/\{([^{}]*)\}/).entries()) {
+    const part = index % 2 === 0 ? piece : parseField(piece.trim());
     if (part === undefined) {
       const problem = `{${piece}} is no field: write {key}, {scope}, {header.name} or {$.order.id}`;
       return { ok: false, problem };
@@ -79,7 +79,7 @@ function parseField(text: string): TemplateField | undefined {
  * Reads a field of a call: a string as it is, and any other value as JSON. `null` and an empty
  * string count as missing.
  */
-export function readField(field: TemplateField, call: CallFacts): string | UnreadableField {
+export function readField(field: TemplateField, call: TemplateInput): string | UnreadableField {
   const value = readValue(field, call);
   // Go, Java and protobuf write an empty string for an unset field.
   const isUnset = value === "" && field.kind !== "key";
@@ -87,7 +87,7 @@ export function readField(field: TemplateField, call: CallFacts): string | Unrea
   return { problem: `{${field.text}} ${typeof value === "string" ? "is empty" : value.problem}` };
 }
 
-function readValue(field: TemplateField, call: CallFacts): string | UnreadableField {
+function readValue(field: TemplateField, call: TemplateInput): string | UnreadableField {
   const unreadable = (problem: string) => ({ problem });
   if (field.kind === "header") {
     const value = findHeaderValue(call.headers, field.name);
@@ -129,8 +129,8 @@ export function findHeaderValue(headers: readonly Header[], name: string): strin
 }
 
 /** Returns the text if it is a valid component of a limit's path, and its hash otherwise. */
-export function asComponent(text: string): string {
-  return findValueProblem(text) === undefined ? text : hashOfText(text);
+export function asLimitComponent(text: string): string {
+  return findScopeNameProblem(text) === undefined ? text : hashOfText(text);
 }
 
 /** Hashes a text to 32 hexadecimal digits. */

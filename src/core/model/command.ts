@@ -196,7 +196,7 @@ export function canWriteState(handlerType: HandlerType): boolean {
  * Returns whether a call comes from a numbered record of a source, such as Kafka. The sender of
  * such a record cannot be notified of a later refusal.
  */
-export function isRecord({
+export function isSourceRecord({
   invokedBy,
   flow,
 }: {

@@ -1,5 +1,5 @@
 /** Returns whether the encryption key of a scope was destroyed. */
-export type IsDestroyed = (scope: string | undefined) => boolean;
+export type IsScopeKeyDestroyed = (scope: string | undefined) => boolean;
 
 /**
  * The registry of all caches on a node that keep decrypted contents beyond one request. They are
@@ -8,7 +8,7 @@ export type IsDestroyed = (scope: string | undefined) => boolean;
  */
 export class ContentCaches {
   #byOwner = new WeakMap<object, Map<() => unknown, unknown>>();
-  readonly #listeners = new Set<(isDestroyed: IsDestroyed) => void>();
+  readonly #listeners = new Set<(isDestroyed: IsScopeKeyDestroyed) => void>();
 
   /**
    * Returns the owner's cache, which `create` makes on first use and again after each drop. Get the
@@ -23,11 +23,11 @@ export class ContentCaches {
   }
 
   /** Registers a listener for a cache that cannot simply be replaced. It is never removed. */
-  onDrop(listener: (isDestroyed: IsDestroyed) => void): void {
+  onDrop(listener: (isDestroyed: IsScopeKeyDestroyed) => void): void {
     this.#listeners.add(listener);
   }
 
-  drop(isDestroyed: IsDestroyed): void {
+  drop(isDestroyed: IsScopeKeyDestroyed): void {
     this.#byOwner = new WeakMap();
     for (const listener of this.#listeners) listener(isDestroyed);
   }

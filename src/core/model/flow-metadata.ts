@@ -2,11 +2,11 @@
 
 import type { TemplateField } from "./call-template.ts";
 import { compileTemplate, hashOfText, type Parsed, type Template } from "./call-template.ts";
-import { CALLS, PRIORITIES } from "./flow.ts";
+import { CALLS_UNIT, PRIORITIES } from "./flow.ts";
 import { checkFlowSettings, FlowSettingError } from "./flow-settings.ts";
 import { type HandlerGroup, POLICY_PARSERS } from "./group-metadata.ts";
 import { parseAmount } from "./rate-text.ts";
-import { findValueProblem } from "./scope-name.ts";
+import { findScopeNameProblem } from "./scope-name.ts";
 
 /** The names of the metadata, without `stet.` in front. */
 export const FLOW_METADATA = [
@@ -39,7 +39,7 @@ export interface HandlerFlow {
 }
 
 /** A service or a handler, with the texts of its flow-control metadata. */
-export interface FlowPlace {
+export interface FlowDeclaration {
   readonly name: string;
   readonly texts: FlowTexts;
   readonly isWorkflowRun?: boolean;
@@ -51,7 +51,11 @@ export interface FlowPlace {
 }
 
 /** Called for each invalid field. An invalid field has no effect. */
-export type OnFlowProblem = (place: FlowPlace, field: FlowMetadataName, problem: string) => void;
+export type OnFlowProblem = (
+  declaration: FlowDeclaration,
+  field: FlowMetadataName,
+  problem: string,
+) => void;
 
 export const LIMIT_COMPONENTS_MAX = 3;
 export const UNITS_MAX = 8;
@@ -76,8 +80,8 @@ export function flowTextsOf(metadata: Readonly<Record<string, string>> | undefin
  * service. Returns undefined if neither sets any.
  */
 export function compileFlow(
-  service: FlowPlace,
-  handler: FlowPlace,
+  service: FlowDeclaration,
+  handler: FlowDeclaration,
   onProblem: OnFlowProblem = () => {},
 ): HandlerFlow | undefined {
   function read<T>(field: FlowMetadataName, parse: (text: string) => Parsed<T>): T | undefined {
@@ -85,12 +89,16 @@ export function compileFlow(
     return readField(handler, field, parse, onProblem) ?? general;
   }
   const named = read("limit", parseLimitTemplate);
-  const shortPaths = [[service], [service, handler]].filter((places) => {
-    const place = places.at(-1) ?? service;
-    if (readShortForm(place, onProblem) === undefined) return false;
+  const shortPaths = [[service], [service, handler]].filter((declarations) => {
+    const declaration = declarations.at(-1) ?? service;
+    if (readConcurrencyAndRates(declaration, onProblem) === undefined) return false;
     if (named === undefined) return true;
-    const field = place.texts.concurrency === undefined ? "rate" : "concurrency";
-    onProblem(place, field, "it cannot go with stet.limit; set a rule for that limit instead");
+    const field = declaration.texts.concurrency === undefined ? "rate" : "concurrency";
+    onProblem(
+      declaration,
+      field,
+      "it cannot go with stet.limit; set a rule for that limit instead",
+    );
     return false;
   });
   const flow: HandlerFlow = {
@@ -120,15 +128,15 @@ export function withoutInput(flow: HandlerFlow): HandlerFlow {
 }
 
 function readGroup(
-  service: FlowPlace,
-  handler: FlowPlace,
+  service: FlowDeclaration,
+  handler: FlowDeclaration,
   onProblem: OnFlowProblem,
 ): HandlerGroup | undefined {
-  const [general, own] = [service, handler].map((place) => {
-    const [field, second] = POLICY_FIELDS.filter((each) => place.texts[each] !== undefined);
-    if (second !== undefined) onProblem(place, second, `it cannot go with stet.${field}`);
-    const policy = field && readField(place, field, POLICY_PARSERS[field], onProblem);
-    return { policy, name: readField(place, "group", compileTemplate, onProblem) };
+  const [general, own] = [service, handler].map((declaration) => {
+    const [field, second] = POLICY_FIELDS.filter((each) => declaration.texts[each] !== undefined);
+    if (second !== undefined) onProblem(declaration, second, `it cannot go with stet.${field}`);
+    const policy = field && readField(declaration, field, POLICY_PARSERS[field], onProblem);
+    return { policy, name: readField(declaration, "group", compileTemplate, onProblem) };
   });
   const policy = own?.policy ?? general?.policy;
   if (policy?.mode === "batch" && handler.isWorkflowRun === true) {
@@ -142,29 +150,32 @@ function readGroup(
 }
 
 function readField<T>(
-  place: FlowPlace,
+  declaration: FlowDeclaration,
   field: FlowMetadataName,
   parse: (text: string) => Parsed<T>,
   onProblem: OnFlowProblem,
 ): T | undefined {
-  const text = place.texts[field];
+  const text = declaration.texts[field];
   if (text === undefined) return undefined;
   const parsed = parse(text.trim());
   if (parsed.ok) return parsed.value;
-  onProblem(place, field, parsed.problem);
+  onProblem(declaration, field, parsed.problem);
   return undefined;
 }
 
 /** Parses `stet.concurrency` and `stet.rate`. Returns undefined if neither has a valid value. */
-export function readShortForm(place: FlowPlace, onProblem: OnFlowProblem = () => {}) {
-  const concurrency = readField(place, "concurrency", parseConcurrency, onProblem);
-  const rates = readField(place, "rate", parseRates, onProblem);
+export function readConcurrencyAndRates(
+  declaration: FlowDeclaration,
+  onProblem: OnFlowProblem = () => {},
+) {
+  const concurrency = readField(declaration, "concurrency", parseConcurrency, onProblem);
+  const rates = readField(declaration, "rate", parseRates, onProblem);
   return concurrency === undefined && rates === undefined ? undefined : { concurrency, rates };
 }
 
 /** Converts the name of a service or a handler to a component of a limit's path. */
 export function componentOfName(name: string): string {
-  if (findValueProblem(name) === undefined) return name;
+  if (findScopeNameProblem(name) === undefined) return name;
   const start = name.replace(/[^\w.-]/g, "_").slice(0, NAME_START_LENGTH);
   return `${start}-${hashOfText(name).slice(0, 8)}`;
 }
@@ -181,7 +192,7 @@ function parseLimitTemplate(text: string): Parsed<readonly Template[]> {
     const component = compileTemplate(written);
     if (!component.ok) return component;
     const shortest = component.value.map((part) => (typeof part === "string" ? part : "_"));
-    const problem = findValueProblem(shortest.join(""));
+    const problem = findScopeNameProblem(shortest.join(""));
     if (problem !== undefined) return wrong(`"${written}" cannot be part of a limit: ${problem}`);
     components.push(component.value);
   }
@@ -228,7 +239,7 @@ function parseUsedTemplate(text: string): Parsed<UnitsTemplate> {
 
 /** Returns a message if the name of a unit is invalid. The message does not quote the name. */
 export function findUnitProblem(unit: string): string | undefined {
-  if (unit === CALLS) return `every start costs one of the unit ${CALLS} already`;
+  if (unit === CALLS_UNIT) return `every start costs one of the unit ${CALLS_UNIT} already`;
   // A unit that no rule can name would never be limited.
   const amount = parseAmount(`1${unit}`);
   if (typeof amount !== "string" && amount.unit === unit) return undefined;

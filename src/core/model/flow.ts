@@ -2,7 +2,7 @@
 import type { CallGroup } from "./group.ts";
 
 /** The unit that every start costs once. It never appears in `Units`. */
-export const CALLS = "calls";
+export const CALLS_UNIT = "calls";
 
 /** Whole amounts of units that users name, such as tokens. Each unit appears once. */
 export type Units = readonly (readonly [unit: string, count: number])[];
@@ -115,7 +115,7 @@ export interface LimitGrant {
 }
 
 /** An error that makes a limit back off. `word` is the back-off word that its message contains. */
-export interface Rejection {
+export interface BackOffError {
   readonly word: string;
   /** The time to back off, if the error specifies it. */
   readonly delayMs?: number | undefined;
@@ -124,7 +124,7 @@ export interface Rejection {
 /**
  * The report of a failed attempt to its limits. It is separate because the error may be encrypted.
  */
-export interface FailureNote {
+export interface AttemptFailureReport {
   /** The retry is so far off that other calls may use the invocation's slots meanwhile. */
   readonly freesSlots: boolean;
   /** The attempt did not reach its deployment. */

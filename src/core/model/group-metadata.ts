@@ -3,7 +3,7 @@
 import { parseDurationMs } from "#base/duration";
 import { DurationError } from "#base/duration-error";
 import type { Parsed, Template } from "./call-template.ts";
-import { GROUP_CALLS_MAX, type GroupPolicy, NO_OPTIONS, SINGLETON_MODES } from "./group.ts";
+import { GROUP_CALLS_MAX, type GroupPolicy, NO_GROUP_OPTIONS, SINGLETON_MODES } from "./group.ts";
 
 /** A handler's settings for combining its calls into groups. */
 export interface HandlerGroup {
@@ -32,7 +32,7 @@ function wrong(problem: string): Parsed<never> {
 function parseSingleton(text: string): Parsed<GroupPolicy> {
   const mode = SINGLETON_MODES.find((each) => each === text);
   return mode
-    ? { ok: true, value: { ...NO_OPTIONS, mode } }
+    ? { ok: true, value: { ...NO_GROUP_OPTIONS, mode } }
     : wrong("write join, refuse, replace or next");
 }
 

@@ -26,7 +26,7 @@ export const RECORD_ORDER = {
 } as const;
 
 /** The position of a record among the records of its source that go to the same group. */
-export interface RecordPosition {
+export interface SourceRecordPosition {
   /** The hash of the name of a stream or producer. */
   readonly source: string;
   readonly offset: number;
@@ -54,7 +54,7 @@ export interface GroupPolicy {
 }
 
 /** The optional fields of a `GroupPolicy`, all unset. */
-export const NO_OPTIONS = {
+export const NO_GROUP_OPTIONS = {
   quietMs: undefined,
   maxWaitMs: undefined,
   itemsMax: undefined,
@@ -81,7 +81,7 @@ export interface CallGroup extends GroupPolicy {
   /** The call is a sequel: a run of the same singleton sent it, without a delay. */
   readonly isSequel?: boolean | undefined;
   /** Set only for a record of a source, until it has joined the group. */
-  readonly position?: RecordPosition | undefined;
+  readonly position?: SourceRecordPosition | undefined;
   /** Set only on an ended call: the invocation that ran on its behalf, or was meant to. */
   readonly runId?: InvocationId | undefined;
   /**
@@ -95,7 +95,7 @@ export interface CallGroup extends GroupPolicy {
  * An invocation's membership in a group: the group row to which it reports its end, and its ticket
  * number there.
  */
-export interface GroupSeat {
+export interface GroupMembership {
   readonly homeId: InvocationId;
   /** Distinguishes the invocation from earlier invocations with the same id. */
   readonly ticket: number;

@@ -5,7 +5,7 @@
  */
 
 export { ABOUT_METADATA, type AboutPath, parseAboutFields } from "./about-fields.ts";
-export type { AttemptEvent, AttemptFailure, EndNote } from "./attempt-event.ts";
+export type { AttemptEvent, AttemptFailure, EndOptions } from "./attempt-event.ts";
 export { errorFingerprint } from "./attempt-event.ts";
 export type { AwakeableId } from "./awakeable-id.ts";
 export { formatAwakeableId, parseAwakeableId } from "./awakeable-id.ts";
@@ -23,8 +23,8 @@ export type {
   Retention,
   SignalId,
 } from "./command.ts";
-export { canWriteState, isRecord } from "./command.ts";
-export { ContentCaches, type IsDestroyed } from "./content-caches.ts";
+export { canWriteState, isSourceRecord } from "./command.ts";
+export { ContentCaches, type IsScopeKeyDestroyed } from "./content-caches.ts";
 export { DIAL_IN_NAME_RULE, isDialInName } from "./dial-in-name.ts";
 export type { ContentOwner } from "./encrypted-form.ts";
 export {
@@ -63,10 +63,11 @@ export {
 } from "./failure-codec.ts";
 export {
   ANY_CONCURRENCY,
+  type AttemptFailureReport,
+  type BackOffError,
   type Budget,
-  CALLS,
+  CALLS_UNIT,
   type CallFlow,
-  type FailureNote,
   type FlowLimits,
   LIMITS_SERVICE,
   type LimitGrant,
@@ -74,7 +75,6 @@ export {
   PRIORITY_HEADER,
   type Rate,
   RETRY_AFTER,
-  type Rejection,
   UNREADABLE_COST,
   type Units,
   type ZoneOffset,
@@ -95,14 +95,14 @@ export {
   bucketOfGroup,
   type CallGroup,
   GROUP_CALLS_MAX,
+  type GroupMembership,
   type GroupPolicy,
-  type GroupSeat,
   groupIdOf,
+  NO_GROUP_OPTIONS,
   NO_LIST_PROBLEM,
-  NO_OPTIONS,
   RECORD_ORDER,
-  type RecordPosition,
   SINGLETON_MODES,
+  type SourceRecordPosition,
 } from "./group.ts";
 export type { IfContents } from "./has-contents.ts";
 export type { DeploymentId, InvocationId } from "./ids.ts";
@@ -121,17 +121,17 @@ export {
 export { deriveInvocationId, mintInvocationId } from "./invocation-id-derivation.ts";
 export type {
   CompletedStatus,
+  DeploymentPin,
+  InboxedPosition,
   InboxedStatus,
   InvocationMetadata,
   InvocationStatus,
   InvokedStatus,
   JournalPosition,
   PausedStatus,
-  Pin,
-  QueuePosition,
   ResponseSink,
   ScheduledStatus,
-  StartedFacts,
+  StartedFields,
   SuspendedStatus,
 } from "./invocation-status.ts";
 export { resultExpiresAtMs, TIME_MS_MAX } from "./invocation-status.ts";
@@ -171,7 +171,7 @@ export {
   CANCEL_SIGNAL,
   COMMAND_TYPES,
   commandTypeName,
-  contentPlacesOf,
+  contentTagsOf,
   entryTypeName,
   GROUP_RESULT,
   NOTIFICATION_TYPES,
@@ -185,7 +185,6 @@ export {
 } from "./notification-codec.ts";
 export type { EndNotice } from "./outgoing-event.ts";
 export {
-  ANSWER_METADATA,
   contentScopeOf,
   END_ERROR_HEADER,
   END_NOTICE_HEADER,
@@ -193,6 +192,7 @@ export {
   eventServiceOf,
   eventTargetOf,
   isEventService,
+  RESPONSE_METADATA,
 } from "./outgoing-event.ts";
 export {
   keyedPartitionKey,
@@ -204,7 +204,7 @@ export {
   writeKeyPartition,
 } from "./partition-key.ts";
 export { searchedText } from "./payload-text.ts";
-export type { Queued } from "./queue-id.ts";
+export type { QueuedInvocation } from "./queue-id.ts";
 export {
   lockNameOf,
   QUEUE_ID_PARTS,
@@ -221,9 +221,8 @@ export {
   parseDeploymentId,
   parseResourceId,
 } from "./resource-id.ts";
-export type { RuleLimits, SetLimits } from "./rule-limits.ts";
+export type { PartialRuleLimits, RuleLimits } from "./rule-limits.ts";
 export type {
-  Firing,
   FiringCause,
   MissedTimes,
   NextDue,
@@ -232,16 +231,16 @@ export type {
   ScheduleCatchUp,
   ScheduleDefinition,
   ScheduledCallee,
+  ScheduleFiring,
   ScheduleOverlap,
   SchedulePause,
+  ScheduleProblem,
   ScheduleResult,
   ScheduleRun,
   ScheduleStatus,
   ScheduleTiming,
-  ScheduleTrouble,
 } from "./schedule.ts";
 export {
-  callOf,
   DUE_HEADER,
   DUE_PLACEHOLDER,
   isFirstCall,
@@ -250,18 +249,19 @@ export {
   mayStartWaiting,
   SCHEDULE_HEADER,
   SCHEDULE_RUNS_MAX,
+  scheduledCallOf,
   scheduleIdOf,
-  troubleOf,
+  scheduleProblemOf,
   unusedTriggerTime,
   wakeTimeOf,
-  withMember,
+  withDueMember,
 } from "./schedule.ts";
-export { findValueProblem } from "./scope-name.ts";
+export { findScopeNameProblem } from "./scope-name.ts";
 export type {
   ConfiguredOptions,
   OptionMaxima,
+  PartialServiceOptions,
   ServiceOptions,
-  SetOptions,
   SettingValue,
 } from "./service-settings.ts";
 export { mapSettings, SERVICE_SETTINGS } from "./service-settings.ts";
@@ -287,6 +287,7 @@ export {
 } from "./stream.ts";
 export {
   type AddressedWrite,
+  type AttachedStream,
   type BuiltInRequest,
   type StreamBatch,
   type StreamBounds,
@@ -297,7 +298,6 @@ export {
   type StreamRefusal,
   type StreamRequest,
   type StreamSuccess,
-  type StreamTie,
   type StreamWrite,
   streamBytesOf,
 } from "./stream-action.ts";

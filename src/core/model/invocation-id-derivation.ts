@@ -11,7 +11,7 @@ const digest = new Uint8Array(32);
 /**
  * Scratch buffer that fits nearly all identities. A `TextEncoder` would double the cost of an id.
  */
-const room = new Uint8Array(1024);
+const scratch = new Uint8Array(1024);
 
 /** The values from which a deterministic invocation id is derived. */
 export interface InvocationIdentity {
@@ -30,7 +30,7 @@ export function deriveInvocationId(identity: InvocationIdentity): InvocationId |
   const spread = target.scope === undefined && target.key === undefined;
   const bucket = spread && idempotencyKey !== undefined ? serviceBucketOf(idempotencyKey) : 0;
   writePartitionKey(target, bucket, partitionKey);
-  const bytes = parts.length * 3 <= room.length ? room : new Uint8Array(parts.length * 3);
+  const bytes = parts.length * 3 <= scratch.length ? scratch : new Uint8Array(parts.length * 3);
   const end = writeUtf8(parts, bytes, 0);
   return invocationIdFromParts(partitionKey, sha256(bytes.subarray(0, end), digest));
 }

@@ -2,11 +2,11 @@ import type { InvokedBy, Retention } from "./command.ts";
 import type { InvocationResult } from "./failure.ts";
 import type { CallFlow } from "./flow.ts";
 import type { Future } from "./future.ts";
-import type { GroupSeat } from "./group.ts";
+import type { GroupMembership } from "./group.ts";
 import type { DeploymentId, InvocationId } from "./ids.ts";
 import type { InvocationTarget } from "./invocation-target.ts";
 import type { Uint64Halves } from "./random-seed.ts";
-import type { StreamTie } from "./stream-action.ts";
+import type { AttachedStream } from "./stream-action.ts";
 
 /**
  * The stored status of an invocation. An invocation without a row has the status `free`.
@@ -77,7 +77,7 @@ export interface InvocationMetadata {
   readonly senderScope?: string | undefined;
   readonly flow?: CallFlow | undefined;
   /** Set when the invocation joins its group. */
-  readonly seat?: GroupSeat | undefined;
+  readonly seat?: GroupMembership | undefined;
   /**
    * The invocation has come under a limit, and has a row of claims until it ends. This can be set
    * at any time, and is never cleared.
@@ -86,7 +86,7 @@ export interface InvocationMetadata {
   /** The invocation runs the `stet.on-expiry` handler before its object expires. */
   readonly isExpiry?: boolean | undefined;
   /** The streams to notify when the invocation ends. */
-  readonly streams?: readonly StreamTie[] | undefined;
+  readonly streams?: readonly AttachedStream[] | undefined;
 }
 
 /** A caller that waits for the result of an invocation. */
@@ -117,7 +117,7 @@ export type ResponseSink =
   | { readonly kind: "page"; readonly page: number };
 
 /** The deployment and protocol version to which an invocation is pinned. */
-export interface Pin {
+export interface DeploymentPin {
   readonly deploymentId: DeploymentId;
   readonly protocolVersion: number;
 }
@@ -148,21 +148,21 @@ export interface ScheduledStatus extends LiveStatus {
 export interface InboxedStatus extends LiveStatus {
   readonly kind: "inboxed";
   readonly inboxedAtMs: number;
-  readonly queue: QueuePosition;
+  readonly queue: InboxedPosition;
   /** Set if the invocation has run before. It keeps the journal position, pin and start time. */
-  readonly resumed: StartedFacts | undefined;
+  readonly resumed: StartedFields | undefined;
 }
 
 /** The kind of queue in which an inboxed invocation waits, and its sequence number there. */
-export interface QueuePosition {
+export interface InboxedPosition {
   readonly kind: "inbox" | "limit" | "group";
   readonly sequence: number;
 }
 
 /** The fields that an invocation has once it has started. */
-export interface StartedFacts {
+export interface StartedFields {
   readonly journal: JournalPosition;
-  readonly pin: Pin | undefined;
+  readonly pin: DeploymentPin | undefined;
   readonly inboxedAtMs: number | undefined;
   /**
    * Time of the first start. It is 0 while an invocation restarted with a journal waits to start.
@@ -171,7 +171,7 @@ export interface StartedFacts {
 }
 
 /** The invocation has been handed to the invoker. */
-export interface InvokedStatus extends LiveStatus, StartedFacts {
+export interface InvokedStatus extends LiveStatus, StartedFields {
   readonly kind: "invoked";
   /** Log index of the record that handed the invocation over. It fences off earlier attempts. */
   readonly token: number;
@@ -183,13 +183,13 @@ export interface InvokedStatus extends LiveStatus, StartedFacts {
 }
 
 /** The invocation waits for notifications. */
-export interface SuspendedStatus extends LiveStatus, StartedFacts {
+export interface SuspendedStatus extends LiveStatus, StartedFields {
   readonly kind: "suspended";
   readonly awaiting: Future;
 }
 
 /** The invocation waits for an operator to resume it. */
-export interface PausedStatus extends LiveStatus, StartedFacts {
+export interface PausedStatus extends LiveStatus, StartedFields {
   readonly kind: "paused";
   /** The handler finished after the pause was requested, and its result is in the journal. */
   readonly hasEnded?: boolean | undefined;
@@ -202,7 +202,7 @@ export interface CompletedStatus {
   readonly modifiedAtMs: number;
   readonly completedAtMs: number;
   readonly result: InvocationResult;
-  readonly pin: Pin | undefined;
+  readonly pin: DeploymentPin | undefined;
   /** Journal entries that are kept; 0 when none are. */
   readonly journalLength: number;
   readonly commandCount: number;

@@ -1,9 +1,9 @@
 /** The manifest in which a deployment describes its services during discovery. */
 import type { HandlerType, ServiceType } from "./invocation-target.ts";
-import type { SetOptions } from "./service-settings.ts";
+import type { PartialServiceOptions } from "./service-settings.ts";
 
 /** Options that a manifest may set on a service or a handler. An absent option is inherited. */
-export interface ManifestOptions extends SetOptions {
+export interface ManifestOptions extends PartialServiceOptions {
   readonly lazyState?: boolean | undefined;
   /** State keys that are sent with the Start message even if state is lazy. */
   readonly preloadedStateKeys?: readonly string[] | undefined;

@@ -26,7 +26,7 @@ export const COMMAND_TYPES = {
  * The tags of the fields in which a message holds user contents. All other fields hold only names
  * and numbers.
  */
-export interface ContentPlaces {
+export interface ContentTags {
   /** The tag of a field that is a Value message. */
   readonly value?: number;
   readonly bytes?: number;
@@ -36,9 +36,9 @@ export interface ContentPlaces {
 
 const RESULT = { value: 0x72, failure: 0x7a };
 const COMPLETION = { value: 0x12, failure: 0x1a };
-const NOTIFIED: ContentPlaces = { value: 0x2a, failure: 0x32 };
+const NOTIFIED: ContentTags = { value: 0x2a, failure: 0x32 };
 
-const CONTENT_PLACES = new Map<number, ContentPlaces>([
+const CONTENT_TAGS = new Map<number, ContentTags>([
   [COMMAND_TYPES.input, { value: 0x72, header: 0x0a }],
   [COMMAND_TYPES.output, RESULT],
   [COMMAND_TYPES.setState, { value: 0x1a }],
@@ -51,8 +51,8 @@ const CONTENT_PLACES = new Map<number, ContentPlaces>([
 ]);
 
 /** Returns the tags of a message type's user contents, or undefined if it has none. */
-export function contentPlacesOf(type: number): ContentPlaces | undefined {
-  return type >= 0x8000 ? NOTIFIED : CONTENT_PLACES.get(type);
+export function contentTagsOf(type: number): ContentTags | undefined {
+  return type >= 0x8000 ? NOTIFIED : CONTENT_TAGS.get(type);
 }
 
 /** Type codes of notifications: 0x8000 and the low byte of the command they complete. */

@@ -19,7 +19,7 @@ export type ObjectSettingName = keyof typeof OBJECT_METADATA;
 /**
  * An operator's values for these settings survive new revisions, until an operator withdraws them.
  */
-export const LASTING_SETTINGS = ["expires_after", "on_expiry"] as const;
+export const PERSISTENT_SETTINGS = ["expires_after", "on_expiry"] as const;
 
 export function isObjectSetting(name: string): name is ObjectSettingName {
   return Object.hasOwn(OBJECT_METADATA, name);
@@ -42,7 +42,7 @@ export type IndexValue = string | number | boolean | null;
  * The index stores this for a field whose state is not JSON, and lists show it as `null`. No user
  * value equals it, since `asIndexValue` replaces lone surrogates.
  */
-export const UNREADABLE = "\udfff";
+export const UNREADABLE_INDEX_VALUE = "\udfff";
 
 const DAY_MS = 24 * 60 * 60_000;
 const EXPIRY_MS = { min: 1_000, max: 100 * 366 * DAY_MS };
@@ -139,7 +139,7 @@ function scanValue(bytes: Uint8Array | undefined, path: AboutPath["path"]): Inde
     return typeof list === "string" ? (countJsonItems(encoder.encode(list)) ?? null) : null;
   }
   const value = typeof text === "string" ? parseScalar(text) : text;
-  return value === NOT_JSON ? UNREADABLE : asIndexValue(value);
+  return value === NOT_JSON ? UNREADABLE_INDEX_VALUE : asIndexValue(value);
 }
 
 /**

@@ -12,7 +12,7 @@ export const END_NOTICE_HEADER = "stet-end";
 /** Header with the message of the failure, which may be encrypted. */
 export const END_ERROR_HEADER = "stet-end-error";
 /** The metadata key under which a dead letter's failure holds the receiver's response. */
-export const ANSWER_METADATA = "answer";
+export const RESPONSE_METADATA = "answer";
 
 /**
  * The notice that an event rule sends when an invocation ends or pauses. The event's payload is the

@@ -1,7 +1,7 @@
 /** Parses and prints rates, bursts and budgets. A parser returns an error message as a string. */
 import { formatDuration, parseDurationMs } from "#base/duration";
 import { DurationError } from "#base/duration-error";
-import { type Budget, CALLS, type Rate } from "./flow.ts";
+import { type Budget, CALLS_UNIT, type Rate } from "./flow.ts";
 
 const FLOW_COUNT_MAX = 1_000_000_000_000_000;
 const RATE_PERIOD_MS_MIN = 100;
@@ -36,14 +36,14 @@ export function parseAmount(text: string): Amount | string {
   const count = Number(digits);
   if (count === 0) return "a count of 0 would never let a call go";
   if (count > FLOW_COUNT_MAX) return "the count may be at most 10^15";
-  if (name === "") return { unit: CALLS, count };
+  if (name === "") return { unit: CALLS_UNIT, count };
   if (NUMBER_SUFFIX.test(name)) return "write the count with all its digits, as in 5000";
   if (UNIT_NAME.test(name)) return { unit: name, count };
   return 'a unit has up to 32 lowercase letters, digits, "_" and "-", and starts with a letter';
 }
 
 export function printAmount({ unit, count }: Amount): string {
-  return unit === CALLS ? String(count) : `${count}${unit}`;
+  return unit === CALLS_UNIT ? String(count) : `${count}${unit}`;
 }
 
 /** Reads `500/1m`, `10/s` or `200000tokens/1m`. */

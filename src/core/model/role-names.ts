@@ -12,43 +12,43 @@ export type RolesByName = Readonly<Record<string, Role>>;
  * any characters. One pattern of each list must match, and an absent list restricts nothing. A
  * missing scope or key matches `*` and the empty pattern.
  */
-export interface Patterns {
+export interface AccessPatterns {
   readonly services?: readonly string[] | undefined;
   readonly scopes?: readonly string[] | undefined;
   readonly keys?: readonly string[] | undefined;
 }
 
 /** The restrictions of a token or a person. */
-export interface TokenRestrictions extends Patterns {
+export interface TokenRestrictions extends AccessPatterns {
   /** For a person in several groups, one of these alternatives must also match as a whole. */
-  readonly anyOf?: readonly Patterns[] | undefined;
+  readonly anyOf?: readonly AccessPatterns[] | undefined;
 }
 
 /** A role that applies only to the matching services, scopes and keys. */
-export interface Grant {
+export interface RestrictedRole {
   readonly role: Role;
-  readonly limits: Patterns;
+  readonly limits: AccessPatterns;
 }
 
 /** All roles of a token or a person, unrestricted and restricted. */
-export interface Rights {
+export interface AccessRights {
   /** The roles that apply without restrictions. */
   readonly roles: readonly Role[];
   /** The restricted roles. Absent if there are none. */
-  readonly grants?: readonly Grant[] | undefined;
+  readonly grants?: readonly RestrictedRole[] | undefined;
 }
 
 /** Maps the singular word that users write for a kind of pattern to its field. */
-export const LIMIT_KINDS = { service: "services", scope: "scopes", key: "keys" } as const;
+export const RESTRICTION_KINDS = { service: "services", scope: "scopes", key: "keys" } as const;
 
 /**
  * A role with restrictions. In its patterns, `{1}` stands for the text that the first `*` of the
  * name matched.
  */
-export type LimitedRule = Patterns & { readonly role: Role };
+export type RestrictedRoleRule = AccessPatterns & { readonly role: Role };
 
 /** Maps name patterns to the roles that they grant. In a name, `*` matches any characters. */
-export type RoleRules = Readonly<Record<string, Role | LimitedRule>>;
+export type RoleRules = Readonly<Record<string, Role | RestrictedRoleRule>>;
 
 /** Matches a placeholder such as `{1}`. */
-export const PLACEHOLDER = /\{(\d+)\}/g;
+export const PATTERN_PLACEHOLDER = /\{(\d+)\}/g;

@@ -8,4 +8,4 @@ export interface RuleLimits {
 }
 
 /** The limits that a rule sets; undefined is unlimited. */
-export type SetLimits = { readonly [K in keyof RuleLimits]: RuleLimits[K] | undefined };
+export type PartialRuleLimits = { readonly [K in keyof RuleLimits]: RuleLimits[K] | undefined };

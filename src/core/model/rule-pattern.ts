@@ -2,7 +2,7 @@
  * Converts rule patterns between their written and stored forms. A written pattern may contain a
  * template's value, as in `mail/ada@example.com`.
  */
-import { asComponent } from "./call-template.ts";
+import { asLimitComponent } from "./call-template.ts";
 import { LIMIT_COMPONENTS_MAX } from "./flow-metadata.ts";
 
 const PATTERN_LENGTH_MAX = 1_000;
@@ -14,7 +14,7 @@ const PATTERN_LENGTH_MAX = 1_000;
 export function hashPattern(written: string): string {
   return written
     .split("/")
-    .map((part) => (part === "*" ? part : asComponent(part)))
+    .map((part) => (part === "*" ? part : asLimitComponent(part)))
     .join("/");
 }
 

@@ -70,13 +70,13 @@ export interface ScheduleDefinition {
 export type FiringCause = "time" | "backfill" | "trigger";
 
 /** A due time for which a schedule makes a call. */
-export interface Firing {
+export interface ScheduleFiring {
   readonly dueMs: number;
   readonly cause: FiringCause;
 }
 
 /** A call of a schedule that has not ended yet. */
-export interface ScheduleRun extends Firing {
+export interface ScheduleRun extends ScheduleFiring {
   readonly number: number;
   readonly invocationId: InvocationId;
   readonly startedAtMs: number;
@@ -85,7 +85,7 @@ export interface ScheduleRun extends Firing {
 }
 
 /** The outcome of a due time. */
-export interface ScheduleResult extends Firing {
+export interface ScheduleResult extends ScheduleFiring {
   readonly outcome: "succeeded" | "failed" | "skipped" | "missed";
   readonly atMs: number;
   readonly invocationId: InvocationId | undefined;
@@ -181,16 +181,16 @@ export interface ScheduleStatus {
   readonly failuresInRow: number;
   readonly running: readonly ScheduleRun[];
   /** Due times that wait for the end of a run, in order. */
-  readonly waiting: readonly Firing[];
+  readonly waiting: readonly ScheduleFiring[];
   /** The most recent results, newest first. */
   readonly results: readonly ScheduleResult[];
 }
 
 /** The reasons why a schedule makes no calls although it should. */
-export type ScheduleTrouble = "stopped" | "no-handler";
+export type ScheduleProblem = "stopped" | "no-handler";
 
 /** Returns the schedule's problem, or undefined if it makes its calls or an operator paused it. */
-export function troubleOf(status: ScheduleStatus): ScheduleTrouble | undefined {
+export function scheduleProblemOf(status: ScheduleStatus): ScheduleProblem | undefined {
   const { pause, callee, failuresInRow, next } = status;
   if (pause !== undefined) return pause.reason === "failures" ? "stopped" : undefined;
   const isCallable = callee !== undefined && callee.lacksScope !== true;
@@ -262,7 +262,7 @@ export function wakeTimeOf(status: ScheduleStatus): number | undefined {
 export function isFirstCall(
   { calledUpToMs }: ScheduleStatus,
   { target: { key, scope } }: ResolvedCallee,
-  { dueMs, cause }: Firing,
+  { dueMs, cause }: ScheduleFiring,
 ): boolean {
   const isSpread = key === undefined && scope === undefined;
   return isSpread && cause === "time" && calledUpToMs !== undefined && dueMs > calledUpToMs;
@@ -278,10 +278,10 @@ export interface FiredCall {
 }
 
 /** Builds the call for a due time. The same schedule and time always give the same id. */
-export function callOf(
+export function scheduledCallOf(
   { name, call }: Pick<ScheduleDefinition, "name" | "call">,
   { target: { key, ...registered } }: Pick<ResolvedCallee, "target">,
-  { dueMs, cause }: Firing,
+  { dueMs, cause }: ScheduleFiring,
 ): FiredCall {
   const due = textOfDue(dueMs);
   const target = { ...registered, key: key?.replaceAll(DUE_PLACEHOLDER, due) };
@@ -331,11 +331,11 @@ function payloadOf({ payload, dueMember }: ScheduledCallee, due: string): Uint8A
   if (dueMember === undefined) return payload;
   if (encryptedKindOf(payload) !== undefined)
     return withDueTime(payload, { member: dueMember, due });
-  return withMember(payload, { member: dueMember, due });
+  return withDueMember(payload, { member: dueMember, due });
 }
 
 /** Inserts the due time as the first member of a JSON object. */
-export function withMember(payload: Uint8Array, { member: name, due }: DueTime): Uint8Array {
+export function withDueMember(payload: Uint8Array, { member: name, due }: DueTime): Uint8Array {
   const rest = payload.subarray(payload.indexOf(OPENING) + 1);
   const first = rest.find((byte) => byte > SPACE);
   const comma = first === CLOSING ? "" : ",";

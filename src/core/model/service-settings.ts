@@ -202,7 +202,7 @@ export type ServiceOptions = {
 export type SettingValue = SettingValues[keyof SettingValues];
 
 /** Values for any subset of the settings. */
-export type SetOptions = {
+export type PartialServiceOptions = {
   readonly [Key in keyof ServiceOptions]?: ServiceOptions[Key] | undefined;
 };
 
@@ -217,7 +217,7 @@ export type OptionMaxima = Readonly<
 /** Builds options by calling `valueFor` for each setting, which must return that setting's type. */
 export function mapSettings<Value extends SettingValue | undefined>(
   valueFor: (setting: (typeof SERVICE_SETTINGS)[number]) => Value,
-): undefined extends Value ? SetOptions : ServiceOptions {
+): undefined extends Value ? PartialServiceOptions : ServiceOptions {
   const entries = SERVICE_SETTINGS.map((setting) => [setting.key, valueFor(setting)]);
   return Object.fromEntries(entries) as ServiceOptions;
 }

@@ -7,7 +7,7 @@ fillConstants();
 const schedule = new Int32Array(64);
 const state = new Int32Array(8);
 /** Scratch buffer for inputs of a few blocks, which covers nearly all inputs. */
-const room = new Uint8Array(4 * BLOCK_BYTES);
+const scratch = new Uint8Array(4 * BLOCK_BYTES);
 
 /** The first 32 bits of the fractional parts of square and cube roots of primes. */
 function fillConstants(): void {
@@ -41,7 +41,7 @@ function fractionOfRoot(value: number, degree: 2 | 3): number {
 /** SHA-256 of the input, written into 32 bytes, which are returned. */
 export function sha256(input: Uint8Array, digest: Uint8Array = new Uint8Array(32)): Uint8Array {
   const paddedBytes = (Math.floor((input.length + 8) / BLOCK_BYTES) + 1) * BLOCK_BYTES;
-  const padded = paddedBytes > room.length ? new Uint8Array(paddedBytes) : room;
+  const padded = paddedBytes > scratch.length ? new Uint8Array(paddedBytes) : scratch;
   padded.set(input);
   padded.fill(0, input.length, paddedBytes);
   padded[input.length] = 0x80;

@@ -159,7 +159,7 @@ export function streamBytesOf(action: StreamWrite | StreamCall): number {
 }
 
 /** A stream that must be notified when an invocation ends. */
-export interface StreamTie {
+export interface AttachedStream {
   readonly id: InvocationId;
   /**
    * If true, the stream closes when the invocation ends. Otherwise the invocation is one of its

@@ -5,7 +5,7 @@ import { utf8Length } from "#base/utf8";
 import { LIMITS_SERVICE } from "./flow.ts";
 import type { InvocationId } from "./ids.ts";
 import { mintInvocationId } from "./invocation-id-derivation.ts";
-import { findValueProblem } from "./scope-name.ts";
+import { findScopeNameProblem } from "./scope-name.ts";
 import { sha256 } from "./sha256.ts";
 
 /** The built-in object whose key is the name of a stream. */
@@ -51,7 +51,7 @@ export function parseStreamAddress(text: string): StreamAddress | string {
 
 /** Returns an error message if the address is invalid. The message does not quote the address. */
 export function findAddressProblem({ scope, name }: StreamAddress): string | undefined {
-  const ofScope = scope === undefined ? undefined : findValueProblem(scope);
+  const ofScope = scope === undefined ? undefined : findScopeNameProblem(scope);
   if (ofScope !== undefined) return `the scope of the stream is wrong: ${ofScope}`;
   if (name === "") return "the name of the stream is missing";
   if (utf8Length(name) > NAME_BYTES_MAX) {

@@ -152,8 +152,8 @@ function hashUpTo240(input: Uint8Array, start: number, length: number): void {
 }
 
 // The eight 64-bit accumulators for long inputs: number i is at 2i (low) and 2i+1 (high).
-const lanes = new Uint32Array(16);
-const INITIAL_LANES = [
+const accumulators = new Uint32Array(16);
+const INITIAL_ACCUMULATORS = [
   PRIME32_3,
   0,
   0x85ebca87,
@@ -173,7 +173,7 @@ const INITIAL_LANES = [
 ];
 
 function hashLong(input: Uint8Array, start: number, length: number): void {
-  lanes.set(INITIAL_LANES);
+  accumulators.set(INITIAL_ACCUMULATORS);
   const blockCount = Math.floor((length - 1) / BLOCK_BYTES);
   for (let block = 0; block < blockCount; block++) {
     const blockStart = start + block * BLOCK_BYTES;
@@ -188,13 +188,13 @@ function hashLong(input: Uint8Array, start: number, length: number): void {
   accumulate(input, start + length - STRIPE_BYTES, SECRET_BYTES - STRIPE_BYTES - 7);
   startSum(length);
   for (let i = 0; i < 4; i++) {
-    const lane = 4 * i;
+    const index = 4 * i;
     const secret = 11 + 16 * i;
     fold128(
-      ((lanes[lane + 1] as number) ^ secretWord(secret + 4)) >>> 0,
-      ((lanes[lane] as number) ^ secretWord(secret)) >>> 0,
-      ((lanes[lane + 3] as number) ^ secretWord(secret + 12)) >>> 0,
-      ((lanes[lane + 2] as number) ^ secretWord(secret + 8)) >>> 0,
+      ((accumulators[index + 1] as number) ^ secretWord(secret + 4)) >>> 0,
+      ((accumulators[index] as number) ^ secretWord(secret)) >>> 0,
+      ((accumulators[index + 3] as number) ^ secretWord(secret + 12)) >>> 0,
+      ((accumulators[index + 2] as number) ^ secretWord(secret + 8)) >>> 0,
     );
     addToSum(r.high, r.low);
   }
@@ -205,31 +205,32 @@ function accumulate(input: Uint8Array, start: number, secret: number): void {
   for (let i = 0; i < 8; i++) {
     const dataLow = word(input, start + 8 * i);
     const dataHigh = word(input, start + 8 * i + 4);
-    addToLane(i ^ 1, dataHigh, dataLow);
+    addToAccumulator(i ^ 1, dataHigh, dataLow);
     const keyLow = (dataLow ^ secretWord(secret + 8 * i)) >>> 0;
     const keyHigh = (dataHigh ^ secretWord(secret + 8 * i + 4)) >>> 0;
     multiply32(keyLow, keyHigh);
-    addToLane(i, r.high, r.low);
+    addToAccumulator(i, r.high, r.low);
   }
 }
 
-function addToLane(lane: number, addHigh: number, addLow: number): void {
-  const sum = (lanes[2 * lane] as number) + addLow;
-  lanes[2 * lane] = sum;
-  lanes[2 * lane + 1] = (lanes[2 * lane + 1] as number) + addHigh + (sum > 0xffffffff ? 1 : 0);
+function addToAccumulator(index: number, addHigh: number, addLow: number): void {
+  const sum = (accumulators[2 * index] as number) + addLow;
+  accumulators[2 * index] = sum;
+  accumulators[2 * index + 1] =
+    (accumulators[2 * index + 1] as number) + addHigh + (sum > 0xffffffff ? 1 : 0);
 }
 
 function scramble(): void {
   for (let i = 0; i < 8; i++) {
-    const laneLow = lanes[2 * i] as number;
-    const laneHigh = lanes[2 * i + 1] as number;
+    const oldLow = accumulators[2 * i] as number;
+    const oldHigh = accumulators[2 * i + 1] as number;
     const secret = SECRET_BYTES - STRIPE_BYTES + 8 * i;
     // x ^= x >> 47, then x ^= secret, then x *= PRIME32_1
-    const mixedLow = (laneLow ^ (laneHigh >>> 15) ^ secretWord(secret)) >>> 0;
-    const mixedHigh = (laneHigh ^ secretWord(secret + 4)) >>> 0;
+    const mixedLow = (oldLow ^ (oldHigh >>> 15) ^ secretWord(secret)) >>> 0;
+    const mixedHigh = (oldHigh ^ secretWord(secret + 4)) >>> 0;
     multiply64(mixedHigh, mixedLow, 0, PRIME32_1);
-    lanes[2 * i] = r.low;
-    lanes[2 * i + 1] = r.high;
+    accumulators[2 * i] = r.low;
+    accumulators[2 * i + 1] = r.high;
   }
 }
 

@@ -14,11 +14,11 @@ import type {
   CataloguedField,
   CataloguedService,
   CataloguePass,
+  CatalogueStep,
   DueObject,
   ExpiryCallee,
   ObjectRule,
   ObjectTimes,
-  TendStep,
 } from "#core/state-machine/objects/catalogue";
 import { callFlowCodec } from "./flow-codec.ts";
 import { invocationIdCodec, retentionCodec } from "./model-codec.ts";
@@ -71,7 +71,7 @@ const calleeCodec = message<ExpiryCallee>({
   retention: field(2, retentionCodec),
 });
 
-export const tendStepCodec = union<TendStep>({
+export const tendStepCodec = union<CatalogueStep>({
   "follow-rules": variant(1, {}),
   pass: variant(2, {
     service: field(1, string),

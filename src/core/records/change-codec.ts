@@ -13,7 +13,6 @@ import {
   word,
 } from "#base/wire-codec";
 import type {
-  Change,
   ChangeLogHead,
   ChangeLogSettings,
   ChangeOrigin,
@@ -21,6 +20,7 @@ import type {
   ChangeRow,
   ChangeSegment,
   ChangeSink,
+  FeedChange,
 } from "#core/state-machine/index";
 import { invocationIdCodec, invocationResultCodec, targetCodec } from "./model-codec.ts";
 
@@ -33,7 +33,7 @@ const ofState = {
   invocationId: optional(3, invocationIdCodec),
 };
 
-const changeCodec = union<Change>({
+const changeCodec = union<FeedChange>({
   set: variant(1, { ...ofState, name: field(4, string), value: field(5, bytes) }),
   clear: variant(2, { ...ofState, name: field(4, string) }),
   "clear-all": variant(3, ofState),

@@ -22,10 +22,10 @@ import type {
   Command,
   CommandOf,
   DeliveredMessage,
-  Expiry,
   GivenResult,
   LogRecord,
   PinChange,
+  RetentionExpiry,
   Timer,
 } from "#core/state-machine/index";
 import { auditBatchFields } from "./audit-codec.ts";
@@ -36,9 +36,9 @@ import { callFlowCodec } from "./flow-codec.ts";
 import { allows, NEWEST_FORMAT } from "./formats.ts";
 import { importBatchFields } from "./import-codec.ts";
 import { journalCommandCodec } from "./journal-command.ts";
-import { LEAN_BYTES_MIN, type LeanEvent, leanCommand, wholeEvent } from "./lean-command.ts";
+import { LEAN_BYTES_MIN, type LeanEvent, leanCommand, restoreLeanEvent } from "./lean-command.ts";
 import {
-  added,
+  addedField,
   attemptFailureCodec,
   deploymentIdCodec,
   failureCodec,
@@ -61,13 +61,13 @@ import {
 } from "./row-codec.ts";
 import {
   nextDueCodec,
-  resolvedCodec,
+  resolvedCalleeCodec,
   scheduleChangeCodec,
   scheduleDefinitionCodec,
-  scheduleTurnCodec,
+  scheduleWakeUpCodec,
 } from "./schedule-codec.ts";
 import { streamBatchFields, streamRequestCodec } from "./stream-codec.ts";
-import { failureNoteCodec, permitCodec, rejectionCodec } from "./ticket-codec.ts";
+import { attemptFailureReportCodec, backOffErrorCodec, permitCodec } from "./ticket-codec.ts";
 
 const commandEvent = {
   type: field(1, uint),
@@ -88,7 +88,7 @@ const storedEventCodec = union<AttemptEvent | LeanEvent>({
     completionId: field(1, uint),
     result: field(2, invocationResultCodec),
     ackOnly: field(3, bool),
-    rejection: optional(4, rejectionCodec),
+    rejection: optional(4, backOffErrorCodec),
   }),
   suspend: variant(4, {
     future: field(1, futureCodec),
@@ -99,7 +99,7 @@ const storedEventCodec = union<AttemptEvent | LeanEvent>({
   "fail-attempt": variant(6, {
     cause: field(1, attemptFailureCodec),
     isOwnEvent: optional(2, bool),
-    limits: optional(3, failureNoteCodec),
+    limits: optional(3, attemptFailureReportCodec),
   }),
   started: variant(10, { upTo: field(1, uint) }),
   "ask-limits": variant(11, { number: field(1, uint) }),
@@ -110,7 +110,7 @@ const storedEventCodec = union<AttemptEvent | LeanEvent>({
 const attemptEventCodec: Codec<AttemptEvent> = {
   wireType: 2,
   write: (writer, event) => storedEventCodec.write(writer, event),
-  read: (reader) => wholeEvent(storedEventCodec.read(reader)),
+  read: (reader) => restoreLeanEvent(storedEventCodec.read(reader)),
 };
 
 const timerCodec: Codec<Timer> = union<Timer>({
@@ -118,7 +118,7 @@ const timerCodec: Codec<Timer> = union<Timer>({
     timeMs: field(1, uint),
     invocationId: field(2, invocationIdCodec),
     completionId: field(3, uint),
-    incarnation: added(4, uint, 0),
+    incarnation: addedField(4, uint, 0),
   }),
   start: variant(2, { timeMs: field(1, uint), invocationId: field(2, invocationIdCodec) }),
   schedule: variant(3, { timeMs: field(1, uint), scheduleId: field(2, invocationIdCodec) }),
@@ -141,7 +141,7 @@ const deliver = variant<CommandOf<"deliver">>(4, {
 /** Encodes a delivery of outbox messages, both between nodes and in the receiver's log. */
 export const deliverCodec: Codec<CommandOf<"deliver">> = deliver.codecOf("deliver");
 
-const expiryCodec: Codec<Expiry> = message<Expiry>({
+const expiryCodec: Codec<RetentionExpiry> = message<RetentionExpiry>({
   timeMs: field(1, uint),
   invocationId: field(2, invocationIdCodec),
   kind: field(3, word("completion", "journal")),
@@ -242,7 +242,7 @@ const commandCodec: Codec<Command> = union<Command>({
     neverStarted: repeated(3, invocationIdCodec),
   }),
   "check-digest": variant(18, {}),
-  "fire-schedules": variant(19, { turns: repeated(1, scheduleTurnCodec) }),
+  "fire-schedules": variant(19, { turns: repeated(1, scheduleWakeUpCodec) }),
   "put-schedule": variant(20, {
     scheduleId: field(1, invocationIdCodec),
     requestId: optional(2, requestIdCodec),
@@ -250,7 +250,7 @@ const commandCodec: Codec<Command> = union<Command>({
     next: optional(4, nextDueCodec),
     expected: optional(5, uint),
     isStrict: optional(6, bool),
-    callee: optional(7, resolvedCodec),
+    callee: optional(7, resolvedCalleeCodec),
     deduplicationId: optional(15, string),
   }),
   "change-schedule": variant(21, {

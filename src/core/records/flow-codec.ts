@@ -19,7 +19,7 @@ import type {
   FlowLimits,
   InvocationId,
   Rate,
-  RecordPosition,
+  SourceRecordPosition,
   ZoneOffset,
 } from "#core/model/index";
 
@@ -66,7 +66,7 @@ export const flowLimitsCodec = message<FlowLimits>({
   backOffOn: repeated(9, string),
 });
 
-export const positionCodec = message<RecordPosition>({
+export const positionCodec = message<SourceRecordPosition>({
   source: field(1, string),
   offset: field(2, uint),
   previous: optional(3, uint),

@@ -125,12 +125,12 @@ const FIRST_FORMATS = {
   "read-firings": 6,
 } as const satisfies Record<string, number>;
 
-export type Feature = keyof typeof FIRST_FORMATS;
+export type FormatFeature = keyof typeof FIRST_FORMATS;
 
 /** The format that allows every feature. */
 export const NEWEST_FORMAT = 6;
 
 /** Returns whether nodes may use a feature, given the format that the cluster has agreed on. */
-export function allows(format: number, feature: Feature): boolean {
+export function allows(format: number, feature: FormatFeature): boolean {
   return format >= FIRST_FORMATS[feature];
 }

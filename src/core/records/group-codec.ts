@@ -10,14 +10,14 @@ import {
   variant,
   word,
 } from "#base/wire-codec";
-import type { GroupSeat } from "#core/model/index";
+import type { GroupMembership } from "#core/model/index";
 import type {
   GroupedCalls,
-  Joining,
+  GroupJoinRequest,
   OpenGroup,
   SourceOrder,
 } from "#core/state-machine/groups/group-row";
-import type { Group, Member, OutboxMessage, Window } from "#core/state-machine/index";
+import type { Group, GroupMember, GroupWindow, OutboxMessage } from "#core/state-machine/index";
 import { callGroupCodec, positionCodec } from "./flow-codec.ts";
 import {
   invocationIdCodec,
@@ -26,14 +26,14 @@ import {
   optionalList,
 } from "./model-codec.ts";
 
-export const seatCodec = message<GroupSeat>({
+export const membershipCodec = message<GroupMembership>({
   homeId: field(1, invocationIdCodec),
   ticket: field(2, uint),
   isCounted: optional(3, bool),
   replacedAtMs: optional(4, uint),
 });
 
-const memberCodec = message<Member>({
+const memberCodec = message<GroupMember>({
   id: field(1, invocationIdCodec),
   ticket: field(2, uint),
   call: optional(3, invocationRequestCodec),
@@ -44,7 +44,7 @@ const memberCodec = message<Member>({
   isOfKey: optional(8, bool),
 });
 
-const windowCodec = message<Window>({
+const windowCodec = message<GroupWindow>({
   openedAtMs: field(1, uint),
   dueMs: field(2, uint),
   wakeMs: field(3, uint),
@@ -66,7 +66,7 @@ const sourceOrderCodec = message<SourceOrder>({
   name: field(1, string),
   last: optional(2, positionCodec),
   sinceMs: field(3, uint),
-  held: repeated(4, message<Joining>(joiningFields)),
+  held: repeated(4, message<GroupJoinRequest>(joiningFields)),
   chainMs: field(5, uint),
 });
 

@@ -31,7 +31,7 @@ export function leanCommand(command: Command): Command {
 }
 
 /** Restores the full event from a lean one. The value becomes a view of the body. */
-export function wholeEvent(event: AttemptEvent | LeanEvent): AttemptEvent {
+export function restoreLeanEvent(event: AttemptEvent | LeanEvent): AttemptEvent {
   if (event.kind !== "lean-command") return event;
   const { type, body, requiresAck, valueStart, valueLength } = event;
   if (valueStart + valueLength > body.length) {

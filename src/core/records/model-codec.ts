@@ -22,6 +22,7 @@ import {
 import type {
   AttemptFailure,
   DeploymentId,
+  DeploymentPin,
   Failure,
   Future,
   InvocationId,
@@ -30,7 +31,6 @@ import type {
   InvocationTarget,
   InvokedBy,
   NotificationResult,
-  Pin,
   ReleaseBlocker,
   ReleaseDraw,
   ReleaseSide,
@@ -49,7 +49,7 @@ export const deploymentIdCodec: Codec<DeploymentId> = text<DeploymentId>();
 const stringPair = pair(string, string);
 
 /** Declares a field that rows of earlier versions lack. In such rows it reads as `absent`. */
-export function added<T>(number: number, codec: Codec<T>, absent: T): Field<T> {
+export function addedField<T>(number: number, codec: Codec<T>, absent: T): Field<T> {
   return { ...field(number, codec), initial: () => absent };
 }
 
@@ -146,7 +146,7 @@ export const invocationSinkVariant: Variant<InvocationSink> = variant<Invocation
   invocationId: field(1, invocationIdCodec),
   completionId: field(2, uint),
   notificationType: field(3, uint),
-  incarnation: added(4, uint, 0),
+  incarnation: addedField(4, uint, 0),
   runId: optional(5, invocationIdCodec),
 });
 
@@ -161,7 +161,7 @@ export const requestIdCodec: Codec<RequestId> = message<RequestId>({
   sequence: field(2, uint),
 });
 
-export const pinCodec: Codec<Pin> = message<Pin>({
+export const pinCodec: Codec<DeploymentPin> = message<DeploymentPin>({
   deploymentId: field(1, deploymentIdCodec),
   protocolVersion: field(2, uint),
 });

@@ -1,12 +1,12 @@
 /** Stored form of what subscriptions write. Field numbers are never reused; see the README. */
 import { type Codec, field, message, optional, repeated, string, uint } from "#base/wire-codec";
 import type {
-  Floor,
+  HighWatermark,
+  LaggingKeyRange,
+  LowWatermark,
   NumberedCall,
   Producer,
   ProducerRow,
-  RangeBehind,
-  TakenMark,
 } from "#core/state-machine/index";
 import { invocationRequestCodec } from "./model-codec.ts";
 
@@ -37,7 +37,7 @@ const partitionKeyCodec: Codec<bigint> = {
   read: (reader) => BigInt(string.read(reader)),
 };
 
-const rangeBehindCodec = message<RangeBehind>({
+const rangeBehindCodec = message<LaggingKeyRange>({
   start: field(1, partitionKeyCodec),
   end: field(2, partitionKeyCodec),
   nextOffset: field(3, uint),
@@ -45,6 +45,6 @@ const rangeBehindCodec = message<RangeBehind>({
 
 export const producerRowCodec: Codec<ProducerRow> = message<ProducerRow>({
   epoch: field(1, uint),
-  streams: repeated(2, message<TakenMark>({ ...mark, behind: repeated(4, rangeBehindCodec) })),
-  floors: repeated(3, message<Floor>({ ...mark, landmark: optional(4, string) })),
+  streams: repeated(2, message<HighWatermark>({ ...mark, behind: repeated(4, rangeBehindCodec) })),
+  floors: repeated(3, message<LowWatermark>({ ...mark, landmark: optional(4, string) })),
 });

@@ -101,13 +101,13 @@ export const rememberedReplyCodec: Codec<RememberedReply> = message<RememberedRe
 });
 
 /** A batch of client requests whose invocations have ended, in the order of their ends. */
-export interface StoredEnds {
+export interface StoredEndedRequests {
   /** The time at which the last of the invocations ended, in milliseconds since the Unix epoch. */
   readonly timeMs: number;
   readonly requests: readonly EndedRequest[];
 }
 
-export const endsCodec: Codec<StoredEnds> = message<StoredEnds>({
+export const endedRequestsCodec: Codec<StoredEndedRequests> = message<StoredEndedRequests>({
   timeMs: field(1, uint),
   requests: repeated(
     2,

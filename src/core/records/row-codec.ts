@@ -16,13 +16,13 @@ import {
   word,
 } from "#base/wire-codec";
 import type {
+  InboxedPosition,
   InvocationMetadata,
   InvocationStatus,
   JournalEntry,
   JournalPosition,
-  QueuePosition,
   ResponseSink,
-  StartedFacts,
+  StartedFields,
   Uint64Halves,
 } from "#core/model/index";
 import type { WaitRule } from "#core/state-machine/flow-control/wait-rule";
@@ -45,9 +45,9 @@ import {
 import type { ObjectRule } from "#core/state-machine/objects/catalogue";
 import { objectRuleCodec } from "./catalogue-codec.ts";
 import { callFlowCodec, flowLimitsCodec } from "./flow-codec.ts";
-import { GROUP_MESSAGES, seatCodec } from "./group-codec.ts";
+import { GROUP_MESSAGES, membershipCodec } from "./group-codec.ts";
 import {
-  added,
+  addedField,
   attemptFailureCodec,
   futureCodec,
   invocationIdCodec,
@@ -65,7 +65,7 @@ import {
   stateEntryCodec,
   targetCodec,
 } from "./model-codec.ts";
-import { STREAM_MESSAGES, streamTieCodec } from "./stream-codec.ts";
+import { attachedStreamCodec, STREAM_MESSAGES } from "./stream-codec.ts";
 import { ticketMessageVariants, waitRuleCodec } from "./ticket-codec.ts";
 
 export const randomSeedCodec: Codec<Uint64Halves> = message<Uint64Halves>({
@@ -82,7 +82,7 @@ const metadataCodec: Codec<InvocationMetadata> = message<InvocationMetadata>({
   traceParent: optional(6, string),
   restartedFrom: optional(7, invocationIdCodec),
   createdAtMs: field(8, uint),
-  incarnation: added(10, uint, 0),
+  incarnation: addedField(10, uint, 0),
   randomSeed: optional(11, randomSeedCodec),
   executionTimeMs: optional(9, uint),
   submission: optional(12, string),
@@ -91,8 +91,8 @@ const metadataCodec: Codec<InvocationMetadata> = message<InvocationMetadata>({
   checkedCommands: optional(15, uint),
   flow: optional(16, callFlowCodec),
   hasClaims: optional(17, bool),
-  seat: optional(20, seatCodec),
-  streams: optionalList(21, streamTieCodec),
+  seat: optional(20, membershipCodec),
+  streams: optionalList(21, attachedStreamCodec),
   isExpiry: optional(22, bool),
 });
 
@@ -104,12 +104,12 @@ const journalPositionCodec: Codec<JournalPosition> = message<JournalPosition>({
   lastEvent: optional(5, string),
 });
 
-const queueCodec: Codec<QueuePosition> = message<QueuePosition>({
+const queueCodec: Codec<InboxedPosition> = message<InboxedPosition>({
   kind: field(1, word("inbox", "limit", "group")),
   sequence: field(2, uint),
 });
 
-const startedCodec: Codec<StartedFacts> = message<StartedFacts>({
+const startedCodec: Codec<StartedFields> = message<StartedFields>({
   journal: field(1, journalPositionCodec),
   pin: optional(2, pinCodec),
   inboxedAtMs: optional(3, uint),
@@ -227,13 +227,13 @@ export const limitWaiterCodec: Codec<LimitWaiter> = message<LimitWaiter>({
   limitKey: optional(3, string),
   holdsLock: field(4, bool),
   readySinceMs: field(5, uint),
-  incarnation: added(6, uint, 0),
+  incarnation: addedField(6, uint, 0),
 });
 
 const promiseListenerCodec: Codec<PromiseListener> = message<PromiseListener>({
   invocationId: field(1, invocationIdCodec),
   completionId: field(2, uint),
-  incarnation: added(3, uint, 0),
+  incarnation: addedField(3, uint, 0),
 });
 
 export const promiseCodec: Codec<PromiseStatus> = message<PromiseStatus>({
@@ -268,7 +268,7 @@ export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
     completionId: field(2, uint),
     notificationType: field(3, uint),
     result: field(4, notificationResultCodec),
-    incarnation: added(5, uint, 0),
+    incarnation: addedField(5, uint, 0),
     runId: optional(6, invocationIdCodec),
   }),
   signal: variant(3, {
@@ -374,7 +374,7 @@ export const rulesCodec = message<{ readonly rules: readonly PartitionRule[] }>(
 });
 
 /** Whether two partitions would store the same rules. */
-export function isSameBook(
+export function areSameRules(
   left: readonly PartitionRule[],
   right: readonly PartitionRule[],
 ): boolean {

@@ -17,20 +17,20 @@ import {
   word,
 } from "#base/wire-codec";
 import type {
-  Firing,
   MissedTimes,
   NextDue,
   ResolvedCallee,
   ScheduleBackfill,
   ScheduleDefinition,
   ScheduledCallee,
+  ScheduleFiring,
   SchedulePause,
   ScheduleResult,
   ScheduleRun,
   ScheduleStatus,
   ScheduleTiming,
 } from "#core/model/index";
-import type { ScheduleChange, ScheduleTurn } from "#core/state-machine/index";
+import type { ScheduleChange, ScheduleWakeUp } from "#core/state-machine/index";
 import { callFlowCodec } from "./flow-codec.ts";
 import { headerCodec, invocationIdCodec, retentionCodec, targetCodec } from "./model-codec.ts";
 
@@ -71,7 +71,7 @@ const firing = {
   dueMs: field(1, uint),
   cause: field(2, word("time", "backfill", "trigger")),
 };
-const firingCodec: Codec<Firing> = preservingMessage<Firing>(firing);
+const firingCodec: Codec<ScheduleFiring> = preservingMessage<ScheduleFiring>(firing);
 
 const runCodec: Codec<ScheduleRun> = preservingMessage<ScheduleRun>({
   ...firing,
@@ -116,7 +116,7 @@ const pauseCodec: Codec<SchedulePause> = preservingMessage<SchedulePause>({
   isJoint: optional(3, bool),
 });
 
-export const resolvedCodec: Codec<ResolvedCallee> = preservingMessage<ResolvedCallee>({
+export const resolvedCalleeCodec: Codec<ResolvedCallee> = preservingMessage<ResolvedCallee>({
   target: field(1, targetCodec),
   retention: field(2, retentionCodec),
   flow: optional(3, callFlowCodec),
@@ -135,7 +135,7 @@ export const scheduleCodec: Codec<ScheduleStatus> = preservingMessage<ScheduleSt
   pause: optional(6, pauseCodec),
   next: optional(7, nextDueCodec),
   backfill: optional(8, backfillCodec),
-  callee: optional(9, resolvedCodec),
+  callee: optional(9, resolvedCalleeCodec),
   callCount: field(10, uint),
   dueCallCount: field(11, uint),
   failuresInRow: field(12, uint),
@@ -145,11 +145,11 @@ export const scheduleCodec: Codec<ScheduleStatus> = preservingMessage<ScheduleSt
   calledUpToMs: optional(16, uint),
 });
 
-export const scheduleTurnCodec: Codec<ScheduleTurn> = message<ScheduleTurn>({
+export const scheduleWakeUpCodec: Codec<ScheduleWakeUp> = message<ScheduleWakeUp>({
   scheduleId: field(1, invocationIdCodec),
   incarnation: field(2, uint),
   wakeMs: field(3, uint),
-  callee: optional(4, resolvedCodec),
+  callee: optional(4, resolvedCalleeCodec),
   firings: repeated(5, firingCodec),
   missed: optional(6, missedCodec),
   next: optional(7, nextDueCodec),
@@ -165,8 +165,8 @@ export const scheduleChangeCodec: Codec<ScheduleChange> = union<ScheduleChange>(
   resume: variant(3, {
     next: optional(1, nextDueCodec),
     missed: optional(2, missedCodec),
-    callee: optional(3, resolvedCodec),
+    callee: optional(3, resolvedCalleeCodec),
   }),
-  trigger: variant(4, { callee: optional(1, resolvedCodec), revision: optional(2, uint) }),
+  trigger: variant(4, { callee: optional(1, resolvedCalleeCodec), revision: optional(2, uint) }),
   backfill: variant(5, { backfill: field(1, backfillCodec) }),
 });

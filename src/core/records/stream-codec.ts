@@ -15,6 +15,7 @@ import {
 import type { ErrorCode } from "#core/errors/index";
 import type {
   AddressedWrite,
+  AttachedStream,
   BuiltInRequest,
   StreamAddress,
   StreamBounds,
@@ -25,7 +26,6 @@ import type {
   StreamProducer,
   StreamRefusal,
   StreamRequest,
-  StreamTie,
   StreamWrite,
 } from "#core/model/index";
 import type { OutboxMessage } from "#core/state-machine/index";
@@ -36,7 +36,7 @@ import type {
   StreamCaller,
   StreamChunk,
   StreamHead,
-  StreamPlace,
+  StreamPosition,
   StreamSender,
   StreamWriter,
   WaitingRead,
@@ -53,7 +53,7 @@ export const streamAddressCodec = message<StreamAddress>(address);
 export const streamOffsetCodec = message<StreamOffset>(offset);
 const messagesCodec = message<StreamMessages>(messages);
 const callerCodec = message<StreamCaller>(caller);
-const placeCodec = message<StreamPlace>({
+const positionCodec = message<StreamPosition>({
   ...offset,
   bytes: field(3, uint),
   count: field(4, uint),
@@ -174,7 +174,7 @@ export const STREAM_MESSAGES = {
 
 // --- rows ---------------------------------------------------------------------------------------
 
-export const streamTieCodec = message<StreamTie>({
+export const attachedStreamCodec = message<AttachedStream>({
   id: field(1, invocationIdCodec),
   isOwner: field(2, bool),
 });
@@ -199,7 +199,7 @@ const writerCodec = message<StreamWriter>({
     6,
     message<OpenDraft>({
       id: field(1, string),
-      from: optional(2, placeCodec),
+      from: optional(2, positionCodec),
       count: field(3, uint),
       ...appendOrder,
     }),
@@ -236,11 +236,11 @@ export const streamHeadCodec = message<StreamHead>({
   touchedAtMs: field(10, uint),
   retentionMs: field(11, uint),
   timerMs: field(12, uint),
-  start: field(13, placeCodec),
-  end: field(14, placeCodec),
+  start: field(13, positionCodec),
+  end: field(14, positionCodec),
   isClosed: field(15, bool),
   keptBytes: optional(16, uint),
-  cuts: repeated(17, placeCodec),
+  cuts: repeated(17, positionCodec),
   owner: optional(18, callerCodec),
   writer: optional(19, writerCodec),
   pastDrafts: repeated(20, pastDraftCodec),

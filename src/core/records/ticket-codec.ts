@@ -14,27 +14,27 @@ import {
   variant,
   word,
 } from "#base/wire-codec";
-import type { FailureNote, Rejection } from "#core/model/index";
+import type { AttemptFailureReport, BackOffError } from "#core/model/index";
 import type { BackOff } from "#core/state-machine/flow-control/home/back-off";
 import type { BudgetUse, Meter, RateUse } from "#core/state-machine/flow-control/home/meter";
 import type {
-  Block,
-  HomeTicket,
-  Lane,
+  CoordinatorTicket,
+  FairQueueNode,
+  LevelBlock,
   QueuedTicket,
-  QueuePlace,
-  TurnNode,
+  QueuePosition,
+  TicketQueue,
 } from "#core/state-machine/flow-control/limit-tables";
 import type {
   Claims,
   HeldTicket,
   Permit,
   Reservation,
-  Sender,
   Settlement,
   Ticket,
   TicketMessageOf,
   TicketOutcome,
+  WaitingSend,
   WantedTicket,
 } from "#core/state-machine/flow-control/tickets";
 import type { HandlerLimit, WaitRule } from "#core/state-machine/flow-control/wait-rule";
@@ -57,14 +57,14 @@ const double: Codec<number> = {
   },
 };
 
-export const failureNoteCodec = message<FailureNote>({
+export const attemptFailureReportCodec = message<AttemptFailureReport>({
   freesSlots: field(1, bool),
   neverStarted: field(2, bool),
   word: optional(3, string),
   delayMs: optional(4, uint),
 });
 
-export const rejectionCodec = message<Rejection>({
+export const backOffErrorCodec = message<BackOffError>({
   word: field(1, string),
   delayMs: optional(2, uint),
 });
@@ -172,7 +172,7 @@ export const permitCodec = message<Permit>({
   calleeId: optional(9, invocationIdCodec),
 });
 
-const senderCodec = message<Sender>({
+const senderCodec = message<WaitingSend>({
   epoch: field(1, uint),
   sequence: field(2, uint),
   status: field(3, word("accepted", "previously-accepted")),
@@ -206,9 +206,9 @@ export const waitRuleCodec = message<Omit<WaitRule, "kind">>({
   released: repeated(2, string),
 });
 
-export const homeTicketCodec = message<HomeTicket>({
+export const coordinatorTicketCodec = message<CoordinatorTicket>({
   ticket: field(1, ticketCodec),
-  place: optional(2, message<QueuePlace>({ lane: field(1, string), number: field(2, uint) })),
+  place: optional(2, message<QueuePosition>({ lane: field(1, string), number: field(2, uint) })),
   sinceMs: field(3, uint),
   pendingLevels: field(4, uint),
   probeLevels: field(5, uint),
@@ -221,22 +221,22 @@ export const queuedTicketCodec = message<QueuedTicket>({
   after: field(4, uint),
 });
 
-const laneCodec = message<Lane>({
+const queueCodec = message<TicketQueue>({
   first: field(1, uint),
   last: field(2, uint),
   sinceMs: field(3, uint),
   dueMs: optional(4, uint),
 });
 
-export const turnNodeCodec = message<TurnNode>({
+export const fairQueueNodeCodec = message<FairQueueNode>({
   waiting: field(1, uint),
   turn: field(2, double),
   present: field(3, double),
   sequence: field(4, uint),
-  lane: optional(5, laneCodec),
+  lane: optional(5, queueCodec),
 });
 
-export const blockCodec = message<Block>({
+export const blockCodec = message<LevelBlock>({
   path: field(1, string),
   cause: field(2, word("concurrency", "rate", "budget", "back-off", "work")),
   unit: optional(3, string),

@@ -24,7 +24,7 @@ function withoutYear(expression: string): string | undefined {
  * Returns the expression to evaluate. Earlier versions accepted and stored expressions in
  * EventBridge's dialect, so those are translated to what their authors meant.
  */
-export function meantBy(expression: string): string {
+export function normalizeCron(expression: string): string {
   return withoutYear(expression) ?? expression;
 }
 

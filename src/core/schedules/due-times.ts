@@ -1,6 +1,6 @@
 import { Cron } from "croner";
 import type { ScheduleTiming } from "#core/model/index";
-import { meantBy, needsBothDays } from "./cron-expression.ts";
+import { needsBothDays, normalizeCron } from "./cron-expression.ts";
 
 /** Size of the cache of parsed expressions. Each takes 80 KB, and under 0.1 ms to parse again. */
 const PARSED_MAX = 64;
@@ -8,17 +8,17 @@ const PARSED_MAX = 64;
  * Size of the cache of next due times. Many schedules share an expression, and storing a schedule
  * needs its due time twice.
  */
-const ANSWERS_MAX = 16_384;
+const DUE_TIMES_MAX = 16_384;
 /** Cron works in seconds. */
 const SECOND_MS = 1_000;
 
 const parsed = new Map<string, Cron>();
-const answers = new Map<string, Answer>();
+const dueTimes = new Map<string, CachedDueTime>();
 
 /**
  * A cached result: `dueMs` is the next due time for every time from `fromMs` until just before it.
  */
-interface Answer {
+interface CachedDueTime {
   readonly fromMs: number;
   readonly dueMs: number | undefined;
 }
@@ -60,7 +60,7 @@ export function dueUpTo(timing: ScheduleTiming, timeMs: number): number | undefi
 }
 
 function parseCron(expression: string, zone: string): Cron {
-  const meant = meantBy(expression);
+  const meant = normalizeCron(expression);
   return new Cron(meant, {
     timezone: zone,
     paused: true,
@@ -76,12 +76,12 @@ function cronAfter(
   timeMs: number,
 ): number | undefined {
   const key = keyOf(timing);
-  const known = answers.get(key);
+  const known = dueTimes.get(key);
   if (known !== undefined && known.fromMs <= timeMs && timeMs < (known.dueMs ?? Infinity)) {
     return known.dueMs;
   }
   const dueMs = cronOf(timing).nextRun(new Date(timeMs))?.getTime();
-  keep(answers, ANSWERS_MAX, key, { fromMs: timeMs, dueMs });
+  keep(dueTimes, DUE_TIMES_MAX, key, { fromMs: timeMs, dueMs });
   return dueMs;
 }
 

@@ -1,10 +1,10 @@
 import {
-  type Firing,
   LATE_MS_MAX,
   type MissedTimes,
   type NextDue,
   type ScheduleBackfill,
   type ScheduleDefinition,
+  type ScheduleFiring,
   type ScheduleStatus,
   sha256,
   wakeTimeOf,
@@ -21,7 +21,7 @@ const LATER_MAX = 100;
 
 /** The plan for one wake-up of a schedule: the calls to make, and its state afterwards. */
 export interface WakePlan {
-  readonly firings: readonly Firing[];
+  readonly firings: readonly ScheduleFiring[];
   /** The range of due times that are skipped as missed. */
   readonly missed: MissedTimes | undefined;
   readonly next: NextDue | undefined;

@@ -33,7 +33,7 @@ export interface ErrorMessage {
   readonly behavior: ErrorBehavior;
 }
 
-export interface RunProposal {
+export interface RunCompletionProposal {
   readonly completionId: number;
   readonly result: InvocationResult;
 }
@@ -91,7 +91,7 @@ function behaviorOf(value: number): ErrorBehavior {
 }
 
 /** Decodes a ProposeRunCompletion; the value is a view. Throws `WireFormatError`. */
-export function decodeRunProposal(body: Uint8Array): RunProposal {
+export function decodeRunProposal(body: Uint8Array): RunCompletionProposal {
   const reader = new ByteReader(body, LIST_ITEMS_MAX);
   let completionId = 0;
   let result: InvocationResult | undefined;

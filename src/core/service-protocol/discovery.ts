@@ -16,7 +16,7 @@ import {
   type SettingValue,
 } from "#core/model/index";
 import {
-  JsonShape,
+  JsonObjectReader,
   oneOf,
   readCount,
   readFlag,
@@ -134,7 +134,7 @@ function checkVersions(unchecked: UncheckedManifest): ParsedManifest {
 }
 
 function readManifest(json: unknown): UncheckedManifest {
-  const shape = new JsonShape(json, "the manifest");
+  const shape = new JsonObjectReader(json, "the manifest");
   const manifest = {
     protocolMode: shape.takeOptional("protocolMode", readProtocolMode),
     minProtocolVersion: shape.takeRequired("minProtocolVersion", readPositive),
@@ -147,7 +147,7 @@ function readManifest(json: unknown): UncheckedManifest {
 }
 
 function readService(json: unknown, path: string): ManifestService {
-  const shape = new JsonShape(json, path);
+  const shape = new JsonObjectReader(json, path);
   const service = {
     name: shape.takeRequired("name", nameReader(SERVICE_NAME)),
     type: shape.takeRequired("ty", readServiceType),
@@ -161,7 +161,7 @@ function readService(json: unknown, path: string): ManifestService {
 }
 
 function readHandler(json: unknown, path: string): ManifestHandler {
-  const shape = new JsonShape(json, path);
+  const shape = new JsonObjectReader(json, path);
   const handler = {
     name: shape.takeRequired("name", nameReader(HANDLER_NAME)),
     type: shape.takeOptional("ty", readHandlerType),
@@ -181,7 +181,7 @@ function readerOf({ type, words = [] }: (typeof SERVICE_SETTINGS)[number]) {
   return type === "boolean" ? readFlag : readCount;
 }
 
-function readOptions(shape: JsonShape, subject: "service" | "handler"): ManifestOptions {
+function readOptions(shape: JsonObjectReader, subject: "service" | "handler"): ManifestOptions {
   const { public: isPrivate, ...options } = mapSettings((setting) =>
     setting.manifestName === undefined || (setting.isForWorkflows && subject === "service")
       ? undefined
@@ -200,7 +200,7 @@ function readTextList(value: unknown, path: string): readonly string[] {
   return readList(value, path, readText);
 }
 
-function readRetryPolicy(shape: JsonShape): ManifestRetryPolicy | undefined {
+function readRetryPolicy(shape: JsonObjectReader): ManifestRetryPolicy | undefined {
   const policy = {
     initialIntervalMs: shape.takeOptional("retryPolicyInitialInterval", readCount),
     factor: shape.takeOptional("retryPolicyExponentiationFactor", readNumber),
@@ -212,7 +212,7 @@ function readRetryPolicy(shape: JsonShape): ManifestRetryPolicy | undefined {
 }
 
 function readInput(json: unknown, path: string): ManifestInput {
-  const shape = new JsonShape(json, path);
+  const shape = new JsonObjectReader(json, path);
   const input = {
     required: shape.takeOptional("required", readFlag),
     contentType: shape.takeOptional("contentType", readText),
@@ -223,7 +223,7 @@ function readInput(json: unknown, path: string): ManifestInput {
 }
 
 function readOutput(json: unknown, path: string): ManifestOutput {
-  const shape = new JsonShape(json, path);
+  const shape = new JsonObjectReader(json, path);
   const output = {
     contentType: shape.takeOptional("contentType", readText),
     setContentTypeIfEmpty: shape.takeOptional("setContentTypeIfEmpty", readFlag),

@@ -24,7 +24,7 @@ export type { ProtocolVersion } from "./protocol-version.ts";
 export {
   chooseVersion,
   invocationContentType,
-  isSpokenVersion,
+  isSupportedVersion,
   PROTOCOL_VERSION_MAX,
 } from "./protocol-version.ts";
 export type { StartMessage } from "./start-codec.ts";

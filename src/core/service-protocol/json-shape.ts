@@ -1,7 +1,7 @@
 import { WireFormatError } from "#base/byte-reader";
 
 /** Reads a JSON object by taking its fields out one by one. `finish` rejects any that are left. */
-export class JsonShape {
+export class JsonObjectReader {
   readonly #fields: Map<string, unknown>;
   readonly #path: string;
 

@@ -11,7 +11,7 @@ export interface VersionRange {
 }
 
 /** Returns whether the server supports this protocol version. */
-export function isSpokenVersion(version: number): version is ProtocolVersion {
+export function isSupportedVersion(version: number): version is ProtocolVersion {
   return (
     Number.isInteger(version) && version >= PROTOCOL_VERSION_MIN && version <= PROTOCOL_VERSION_MAX
   );
@@ -28,7 +28,7 @@ export function chooseVersion(
   serverMax: number,
 ): ProtocolVersion | undefined {
   const version = Math.min(deployment.max, serverMax);
-  return version >= deployment.min && isSpokenVersion(version) ? version : undefined;
+  return version >= deployment.min && isSupportedVersion(version) ? version : undefined;
 }
 
 /**

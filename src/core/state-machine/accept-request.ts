@@ -11,8 +11,8 @@ import {
 } from "#core/model/index";
 import { purgeResult, wasRefused } from "./completion.ts";
 import { senderScopeOf } from "./event-rules.ts";
-import { enter } from "./groups/member.ts";
-import { passOver } from "./groups/record-order.ts";
+import { admitOrJoinGroup } from "./groups/member.ts";
+import { skipDuplicateRecord } from "./groups/record-order.ts";
 import { lineageOfRequest } from "./lineage.ts";
 import { answer, reply } from "./messages.ts";
 import { noteJoin } from "./repeated-request.ts";
@@ -52,7 +52,7 @@ export function acceptRequest(
     purgeResult(turn, request.id, existing);
   } else if (existing !== undefined) {
     if (!isOwn) noteJoin(turn, request.id, submission);
-    passOver(turn, request);
+    skipDuplicateRecord(turn, request);
     if (sink !== undefined) joinExisting(turn, { request, existing, sink, isOwn });
     const { executionTimeMs } = existing.metadata;
     return { status: isOwn ? "accepted" : "previously-accepted", executionTimeMs };
@@ -74,7 +74,7 @@ export function acceptRequest(
     turn.state.timers.add(timer);
     turn.effects.push({ kind: "set-timer", timer });
   } else {
-    enter(turn, { id, metadata, sinks, resumed: undefined, inboxedAtMs: undefined });
+    admitOrJoinGroup(turn, { id, metadata, sinks, resumed: undefined, inboxedAtMs: undefined });
   }
   return { status: "accepted", executionTimeMs };
 }

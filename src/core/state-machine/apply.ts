@@ -32,7 +32,7 @@ import { applyRepeatTickets } from "./flow-control/repair.ts";
 import { keepsLineages } from "./lineage.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionState } from "./partition-state.ts";
-import { isAnsweredBefore, rememberAnswer } from "./repeated-request.ts";
+import { rememberReply, replyIfRepeated } from "./repeated-request.ts";
 import { applyWriteStreams } from "./streams/client-writes.ts";
 import type { Turn } from "./turn.ts";
 
@@ -60,11 +60,11 @@ export function apply(
   const { logIndex, epoch } = position;
   const turn: Turn = { state, nowMs: record.timeMs, logIndex, epoch, effects, loopback };
   const { command } = record;
-  if (isAnsweredBefore(turn, command)) return;
+  if (replyIfRepeated(turn, command)) return;
   const limitsDue = state.limits.order.firstDue;
   const firstEffect = effects.length;
   if (command.kind !== "check-digest") applyCommand(turn, command);
-  rememberAnswer(turn, command, firstEffect);
+  rememberReply(turn, command, firstEffect);
   if (loopback.length > 1 && keepsLineages(state)) state.invocations.expect(eventIdsIn(loopback));
   // Messages may cause more messages. Each chain ends, since a called handler sends nothing until
   // an attempt runs.

@@ -9,12 +9,12 @@ import {
   type SignalId,
 } from "#core/model/index";
 import { readNotificationHead, signalKey } from "./notification-head.ts";
-import { startedFacts, takesNotifications } from "./notifications.ts";
+import { startedFieldsOf, takesNotifications } from "./notifications.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import type { PartitionState } from "./partition-state.ts";
 
 /** An awakeable of an invocation, or a promise of the workflow that it runs. */
-export interface Awaited {
+export interface AwakeableOrPromise {
   readonly invocationId: InvocationId;
   readonly signal?: SignalId | undefined;
   readonly promise?: string | undefined;
@@ -26,7 +26,7 @@ export interface Awaited {
  */
 export type AwaitedState = "open" | "answered" | "ended" | "unknown";
 
-export function stateOfAwaited(state: PartitionState, awaited: Awaited): AwaitedState {
+export function stateOfAwaited(state: PartitionState, awaited: AwakeableOrPromise): AwaitedState {
   const { invocationId: id, signal, promise } = awaited;
   const status = state.invocations.get(id);
   if (status === undefined) return "unknown";
@@ -40,13 +40,13 @@ export function stateOfAwaited(state: PartitionState, awaited: Awaited): Awaited
   if (signal !== undefined && state.journals.index(id).notifications.has(signalKey(signal))) {
     return "answered";
   }
-  return startedFacts(status).journal.outputIndex === undefined ? "open" : "ended";
+  return startedFieldsOf(status).journal.outputIndex === undefined ? "open" : "ended";
 }
 
 /** Returns the result of an awakeable or promise, as long as the partition retains it. */
 export function resultOfAwaited(
   state: PartitionState,
-  { invocationId: id, signal, promise }: Awaited,
+  { invocationId: id, signal, promise }: AwakeableOrPromise,
 ): InvocationResult | undefined {
   const status = state.invocations.get(id);
   if (status === undefined) return undefined;
@@ -76,7 +76,7 @@ export function findSignalEntry(
 /** Returns the refusal for a command with `ifOpen`, or undefined if the command may take effect. */
 export function refusalUnlessOpen(
   state: PartitionState,
-  awaited: Awaited,
+  awaited: AwakeableOrPromise,
 ): PartitionReply | undefined {
   const found = stateOfAwaited(state, awaited);
   if (found === "open") return undefined;

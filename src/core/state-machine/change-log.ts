@@ -13,7 +13,7 @@ interface StateChangeBase {
 }
 
 /** A change in the feed. Its contents are in stored form: encrypted, if the cluster encrypts. */
-export type Change =
+export type FeedChange =
   | (StateChangeBase & { readonly kind: "set"; readonly name: string; readonly value: Uint8Array })
   | (StateChangeBase & { readonly kind: "clear"; readonly name: string })
   | (StateChangeBase & { readonly kind: "clear-all" })
@@ -37,7 +37,7 @@ export interface ChangeRow extends ChangePosition {
   /** The mark of the change before. */
   readonly previousMark: number;
   readonly timeMs: number;
-  readonly change: Change;
+  readonly change: FeedChange;
   /**
    * The change's position before a restore into other partitions. Readers still identify it by
    * that.

@@ -2,6 +2,7 @@ import type {
   AttemptEvent,
   CallFlow,
   DeploymentId,
+  DeploymentPin,
   FlowLimits,
   InvocationId,
   InvocationRequest,
@@ -9,7 +10,6 @@ import type {
   MissedTimes,
   NextDue,
   NotificationResult,
-  Pin,
   ResolvedCallee,
   Retention,
   RuleLimits,
@@ -26,10 +26,10 @@ import type { Permit } from "./flow-control/tickets.ts";
 import type { WaitRule } from "./flow-control/wait-rule.ts";
 import type { ImportBatch } from "./imported-rows.ts";
 import type { LineageRule } from "./lineage.ts";
-import type { ObjectRule, TendStep } from "./objects/catalogue.ts";
+import type { CatalogueStep, ObjectRule } from "./objects/catalogue.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { IngestBatch, ProducerList } from "./producers.ts";
-import type { ScheduleTurn } from "./schedules.ts";
+import type { ScheduleWakeUp } from "./schedules.ts";
 
 /** Identifies a request that waits at the leader of `epoch`. */
 export interface RequestId {
@@ -46,7 +46,7 @@ export interface LogRecord {
 }
 
 /** Any stored timer. To add a kind, extend one of the two types and fix the compiler's errors. */
-export type AnyTimer = Timer | Expiry;
+export type AnyTimer = Timer | RetentionExpiry;
 
 /** Timers that the leader proposes as soon as they are due. */
 export type Timer =
@@ -72,7 +72,7 @@ export type Timer =
   | { readonly kind: "schedule"; readonly timeMs: number; readonly scheduleId: InvocationId };
 
 /** Expired data of completed invocations; the leader proposes its removal at the next cleanup. */
-export interface Expiry {
+export interface RetentionExpiry {
   readonly kind: "completion" | "journal";
   readonly timeMs: number;
   readonly invocationId: InvocationId;
@@ -226,7 +226,7 @@ export type Command =
   | InvocationOperation<"purge-journal">
   | {
       readonly kind: "purge-expired";
-      readonly expiries: readonly Expiry[];
+      readonly expiries: readonly RetentionExpiry[];
     }
   | {
       readonly kind: "patch-state";
@@ -266,7 +266,7 @@ export type Command =
       /** The subset of `held` whose last grant no attempt has used. */
       readonly neverStarted: readonly InvocationId[];
     }
-  | { readonly kind: "fire-schedules"; readonly turns: readonly ScheduleTurn[] }
+  | { readonly kind: "fire-schedules"; readonly turns: readonly ScheduleWakeUp[] }
   | (ScheduleOperation<"put-schedule"> & {
       readonly definition: ScheduleDefinition;
       readonly next: NextDue | undefined;
@@ -276,7 +276,7 @@ export type Command =
       readonly callee?: ResolvedCallee | undefined;
     })
   | (ScheduleOperation<"change-schedule"> & { readonly change: ScheduleChange })
-  | { readonly kind: "tend-objects"; readonly step: TendStep }
+  | { readonly kind: "tend-objects"; readonly step: CatalogueStep }
   | ChangeLogCommand
   | AppendAudit
   /** Changes nothing. Every replica computes a digest of its tables at this log index. */
@@ -355,4 +355,4 @@ export interface InvocationOperation<Kind extends string> {
 export type CommandOf<Kind extends Command["kind"]> = Extract<Command, { readonly kind: Kind }>;
 
 /** Re-exported for the commands that change a pin. */
-export type { Pin };
+export type { DeploymentPin };

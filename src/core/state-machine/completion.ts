@@ -1,6 +1,7 @@
 import { assert } from "#base/assert";
 import {
   type CompletedStatus,
+  type DeploymentPin,
   type InboxedStatus,
   type InvocationId,
   type InvocationMetadata,
@@ -12,12 +13,11 @@ import {
   isWorkflowRun,
   type JournalPosition,
   type PausedStatus,
-  type Pin,
   type ScheduledStatus,
   type SuspendedStatus,
 } from "#core/model/index";
 import { compareCodePoints } from "./entries/state.ts";
-import { announceEnd, type Ended } from "./event-rules.ts";
+import { announceEnd, type EndedInvocation } from "./event-rules.ts";
 import {
   hasRun,
   INITIAL_JOURNAL,
@@ -26,9 +26,9 @@ import {
   releaseLock,
 } from "./flow-control/admission.ts";
 import { hasWaitRule } from "./flow-control/wait-rule.ts";
-import { checkShape } from "./groups/batch.ts";
+import { checkBatchResult } from "./groups/batch.ts";
 import { uncountGroupedCall } from "./groups/grouped-calls.ts";
-import { changeGroup, reportEnd } from "./groups/member.ts";
+import { changeGroup, reportEndToGroup } from "./groups/member.ts";
 import { noteChange, noteCompletion } from "./note-change.ts";
 import { finishExpiry, hasDoneItsWork } from "./objects/expiry.ts";
 import { afterChange, beforeChange } from "./objects/state-changes.ts";
@@ -41,11 +41,11 @@ import type { Turn } from "./turn.ts";
 export type StartedStatus = InvokedStatus | SuspendedStatus | PausedStatus;
 
 /** The data needed to end an invocation: its last status, journal and result. */
-export interface Ending {
+export interface InvocationEnding {
   readonly id: InvocationId;
   readonly status: StartedStatus;
   readonly journal: JournalPosition;
-  readonly pin: Pin | undefined;
+  readonly pin: DeploymentPin | undefined;
   readonly result: InvocationResult;
   /** The value for `wasCancelled` of the completed status. */
   readonly wasCancelled?: boolean | undefined;
@@ -57,8 +57,8 @@ export interface Ending {
  * Ends an invocation: sends the result to all waiting callers, keeps its data for the retention
  * period, and frees its key and its concurrency slots.
  */
-export function complete(turn: Turn, reported: Ending): void {
-  const ending = reported.status.metadata.seat ? checkShape(turn, reported) : reported;
+export function complete(turn: Turn, reported: InvocationEnding): void {
+  const ending = reported.status.metadata.seat ? checkBatchResult(turn, reported) : reported;
   const { id, status, result } = ending;
   const { metadata } = status;
   // Check this first, since ending the invocation may delete its journal.
@@ -69,7 +69,7 @@ export function complete(turn: Turn, reported: Ending): void {
     releaseLimits(turn, id, metadata, result.kind);
   }
   if (isExclusive(metadata.target)) releaseLock(turn, instanceOf(metadata.target));
-  if (metadata.seat !== undefined) reportEnd(turn, id, metadata, { result, hasRun: true });
+  if (metadata.seat !== undefined) reportEndToGroup(turn, id, metadata, { result, hasRun: true });
 }
 
 /**
@@ -97,13 +97,13 @@ function endingWithoutRun(
   id: InvocationId,
   waiting: ScheduledStatus | InboxedStatus,
   { result, isRefused }: Outcome,
-): Ending {
+): InvocationEnding {
   const { sinks, modifiedAtMs } = waiting;
   const { inboxedAtMs, resumed } = waiting.kind === "inboxed" ? waiting : NOT_INBOXED;
   const metadata = changeGroup(waiting.metadata, hasWaitRule(turn.state) ? { isRefused } : {});
-  const facts = { journal: resumed?.journal ?? INITIAL_JOURNAL, pin: resumed?.pin };
-  const status = { metadata, sinks, modifiedAtMs, inboxedAtMs, runningAtMs: 0, ...facts };
-  return { id, status: { kind: "paused", ...status }, result, isRefused, ...facts };
+  const progress = { journal: resumed?.journal ?? INITIAL_JOURNAL, pin: resumed?.pin };
+  const status = { metadata, sinks, modifiedAtMs, inboxedAtMs, runningAtMs: 0, ...progress };
+  return { id, status: { kind: "paused", ...status }, result, isRefused, ...progress };
 }
 
 const NOT_INBOXED = { inboxedAtMs: undefined, resumed: undefined };
@@ -141,7 +141,7 @@ function keepUnstarted(
   conclude(turn, endingWithoutRun(turn, id, status, outcome), { id, status, result });
   if (metadata.hasClaims === true) releaseLimits(turn, id, metadata, "failure");
   if (holdsKey(status)) releaseLock(turn, instanceOf(metadata.target));
-  reportEnd(turn, id, metadata, { result, hasRun: false });
+  reportEndToGroup(turn, id, metadata, { result, hasRun: false });
 }
 
 /**
@@ -153,7 +153,7 @@ export function wasRefused({ metadata, runningAtMs, result }: CompletedStatus): 
   return metadata.flow?.group?.isRefused ?? byLimit;
 }
 
-function conclude(turn: Turn, ending: Ending, announced: Ended = ending): void {
+function conclude(turn: Turn, ending: InvocationEnding, announced: EndedInvocation = ending): void {
   const { id, status, result, isRefused } = ending;
   const { metadata, sinks } = status;
   // Do this before callers get the result, since they may then open the next writer.
@@ -167,7 +167,7 @@ function conclude(turn: Turn, ending: Ending, announced: Ended = ending): void {
 }
 
 /** Keeps the result and the journal for their retention, counted from the time of the turn. */
-export function retain(turn: Turn, ending: Ending): void {
+export function retain(turn: Turn, ending: InvocationEnding): void {
   const { id, status, journal, pin, result, wasCancelled } = ending;
   const { metadata } = status;
   const keepsJournal = metadata.retention.journalMs > 0 && journal.length > 0;
@@ -195,7 +195,7 @@ export function retain(turn: Turn, ending: Ending): void {
   turn.state.timers.add({ kind: "completion", timeMs, invocationId: id });
 }
 
-function forget(turn: Turn, { id, status, journal, result }: Ending): void {
+function forget(turn: Turn, { id, status, journal, result }: InvocationEnding): void {
   deleteJournal(turn, id, journal);
   turn.state.invocations.delete(id, result);
   noteEnd(turn, id, { submission: status.metadata.submission, result });
@@ -236,7 +236,7 @@ export function completeUnstarted(
   turn.state.invocations.delete(id, result);
   noteEnd(turn, id, { submission: metadata.submission, result });
   answerAll(turn, sinks, { invocationId: id, target: metadata.target, result, isRefused });
-  reportEnd(turn, id, metadata, { result, hasRun: false });
+  reportEndToGroup(turn, id, metadata, { result, hasRun: false });
 }
 
 /** Returns whether a call retains a result however it ends, even without a start. */
@@ -280,8 +280,8 @@ export function purgeResult(turn: Turn, id: InvocationId, status: CompletedStatu
   if (status.journalLength > 0) deleteStoredJournal(turn, id, status);
   turn.state.invocations.delete(id);
   // If the invocation ended longer ago, its callers have got the result or have already retried.
-  const mayBeAsked = completedAtMs + REPEATED_WITHIN_MS > turn.nowMs;
-  if (mayBeAsked) noteEnd(turn, id, { submission: metadata.submission, result });
+  const mayBeRepeated = completedAtMs + REPEATED_WITHIN_MS > turn.nowMs;
+  if (mayBeRepeated) noteEnd(turn, id, { submission: metadata.submission, result });
   const { completionMs, journalMs } = metadata.retention;
   const completionTimeMs = completedAtMs + completionMs;
   turn.state.timers.remove({ kind: "completion", timeMs: completionTimeMs, invocationId: id });

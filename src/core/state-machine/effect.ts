@@ -7,7 +7,7 @@ import type {
   InvocationTarget,
   JournalEntry,
   LimitGrant,
-  ScheduleTrouble,
+  ScheduleProblem,
 } from "#core/model/index";
 import type { RequestId, Timer } from "./command.ts";
 import type { RefusalCause } from "./flow-control/tickets.ts";
@@ -111,7 +111,7 @@ export type Effect =
   | {
       readonly kind: "schedule-stopped";
       readonly name: string;
-      readonly trouble: ScheduleTrouble | undefined;
+      readonly problem: ScheduleProblem | undefined;
     }
   | {
       readonly kind: "enqueue-outbox";

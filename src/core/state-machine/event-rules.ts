@@ -23,7 +23,7 @@ import {
   xxh3,
 } from "#core/model/index";
 import type { PartitionRule } from "./command.ts";
-import { keepsLineages, lastingNameOf, lineageAtEnd } from "./lineage.ts";
+import { keepsLineages, lineageAtEnd, stableNameOf } from "./lineage.ts";
 import { send } from "./messages.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { Turn } from "./turn.ts";
@@ -46,7 +46,7 @@ export interface EventRule {
 }
 
 /** An invocation that ends in this record. */
-export interface Ended {
+export interface EndedInvocation {
   readonly id: InvocationId;
   readonly status: Pick<InvocationStatus, "kind" | "metadata">;
   readonly result: InvocationResult;
@@ -74,7 +74,7 @@ export function eventRulesOf(rules: readonly PartitionRule[]): readonly EventRul
 }
 
 /** Sends an event for each rule that matches. */
-export function announceEnd(turn: Turn, ended: Ended): void {
+export function announceEnd(turn: Turn, ended: EndedInvocation): void {
   const rules = turn.state.rules();
   if (rules.length === 0) return;
   const hasFailed = ended.result.kind === "failure";
@@ -91,7 +91,7 @@ export function announceEnd(turn: Turn, ended: Ended): void {
  */
 export function announcePause(
   turn: Turn,
-  { id, status: { metadata } }: Pick<Ended, "id" | "status">,
+  { id, status: { metadata } }: Pick<EndedInvocation, "id" | "status">,
   failure: Failure | undefined,
 ): void {
   for (const rule of eventRulesOf(turn.state.rules())) {
@@ -131,10 +131,10 @@ function covers(rule: EventRule, { service, handler }: InvocationTarget): boolea
  * @param origin distinguishes the event from all other events of the cluster
  */
 export function eventIdOf(
-  place: string,
+  origin: string,
   { target, headers, payload }: { readonly target: InvocationTarget } & Contents,
 ): InvocationId {
-  return idOf(target, JSON.stringify([place, headers, `${xxh3(payload)}`]));
+  return idOf(target, JSON.stringify([origin, headers, `${xxh3(payload)}`]));
 }
 
 /**
@@ -157,7 +157,7 @@ export function senderScopeOf(turn: Turn, request: InvocationRequest): string | 
   return isEvent && keepsLineages(turn.state) ? invokedBy.target.scope : undefined;
 }
 
-function sendEvent(turn: Turn, rule: EventRule, ended: Ended): void {
+function sendEvent(turn: Turn, rule: EventRule, ended: EndedInvocation): void {
   const { id, result } = ended;
   const { metadata } = ended.status;
   const hasResult =
@@ -211,15 +211,19 @@ function sendNotice(
 function identify(
   turn: Turn,
   { destination }: EventRule,
-  { id, status }: Ended,
+  { id, status }: EndedInvocation,
   { notice, ...contents }: Notice,
 ): Identity {
   const { metadata } = status;
   const target = eventTargetOf(destination, eventKeyOf(turn, id, metadata));
   // An id can end more than once, when it is used again after its retention.
   if (!keepsLineages(turn.state)) return { target, id: uniqueIdOf(turn, target, id) };
-  const facts = { ...notice, invocationId: lineageAtEnd(turn, id, status), endedAtMs: undefined };
-  return { target, id: eventIdOf(JSON.stringify(facts), { target, ...contents }) };
+  const stableNotice = {
+    ...notice,
+    invocationId: lineageAtEnd(turn, id, status),
+    endedAtMs: undefined,
+  };
+  return { target, id: eventIdOf(JSON.stringify(stableNotice), { target, ...contents }) };
 }
 
 /**
@@ -227,7 +231,7 @@ function identify(
  * invocation id instead.
  */
 function eventKeyOf(turn: Turn, id: InvocationId, metadata: InvocationMetadata): string {
-  return metadata.target.key ?? (keepsLineages(turn.state) ? lastingNameOf(id, metadata) : id);
+  return metadata.target.key ?? (keepsLineages(turn.state) ? stableNameOf(id, metadata) : id);
 }
 
 function uniqueIdOf(turn: Turn, target: InvocationTarget, about: InvocationId): InvocationId {
@@ -239,7 +243,10 @@ function idOf(target: InvocationTarget, idempotencyKey: string): InvocationId {
   return assertPresent(id, "an idempotency key determines the invocation id");
 }
 
-function reasonOf(failure: Failure, { wasCancelled }: Ended): "error" | "cancelled" | "killed" {
+function reasonOf(
+  failure: Failure,
+  { wasCancelled }: EndedInvocation,
+): "error" | "cancelled" | "killed" {
   if (failure === KILLED) return "killed";
   return failure === CANCELED || wasCancelled === true ? "cancelled" : "error";
 }

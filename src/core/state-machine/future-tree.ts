@@ -10,14 +10,14 @@ interface Node {
   readonly future: Future;
   readonly parent: Node | undefined;
   /** Index among the children of the parent. */
-  readonly place: number;
+  readonly position: number;
   readonly children: Node[];
   /** Counts the outcomes of the node's leaves: its completions and signals. */
   readonly own: Counts;
   /** Counts the outcomes of the node's children. */
   readonly nested: Counts;
   /** The first leaf that has an outcome, in the order in which the future lists them. */
-  firstOwn: { readonly place: number; readonly outcome: Outcome } | undefined;
+  firstOwn: { readonly position: number; readonly outcome: Outcome } | undefined;
   /** Index of the first child that is not pending, or the number of children if all are pending. */
   firstDone: number;
   outcome: Outcome;
@@ -36,10 +36,10 @@ export class FutureTree {
   #stops = 0;
   #size = 0;
   /** The leaves that wait for each notification. Built when the first notification arrives. */
-  #waiting: Map<NotificationKey, { readonly node: Node; readonly place: number }[]> | undefined;
+  #waiting: Map<NotificationKey, { readonly node: Node; readonly position: number }[]> | undefined;
 
   constructor(future: Future, notifications: ReadonlyMap<NotificationKey, NotificationOutcome>) {
-    this.#root = this.#build(future, notifications, { parent: undefined, place: 0 });
+    this.#root = this.#build(future, notifications, { parent: undefined, position: 0 });
   }
 
   /**
@@ -57,9 +57,9 @@ export class FutureTree {
   /** Records the outcome of a notification, which must be the first with its key. */
   note(key: NotificationKey, outcome: NotificationOutcome): void {
     this.#waiting ??= findWaiting(this.#root, new Map());
-    for (const { node, place } of this.#waiting.get(key) ?? []) {
+    for (const { node, position } of this.#waiting.get(key) ?? []) {
       node.own.pending--;
-      takeOwn(node, place, outcome);
+      takeOwn(node, position, outcome);
       this.#update(node);
     }
   }
@@ -67,12 +67,12 @@ export class FutureTree {
   #build(
     future: Future,
     notifications: ReadonlyMap<NotificationKey, NotificationOutcome>,
-    { parent, place }: Pick<Node, "parent" | "place">,
+    { parent, position }: Pick<Node, "parent" | "position">,
   ): Node {
     const node: Node = {
       future,
       parent,
-      place,
+      position,
       children: [],
       own: noOutcomes(),
       nested: noOutcomes(),
@@ -81,7 +81,7 @@ export class FutureTree {
       outcome: "pending",
     };
     for (const [index, child] of future.nested.entries()) {
-      const built = this.#build(child, notifications, { parent: node, place: index });
+      const built = this.#build(child, notifications, { parent: node, position: index });
       node.children.push(built);
       node.nested[built.outcome]++;
     }
@@ -91,7 +91,7 @@ export class FutureTree {
       takeOwn(node, index, notifications.get(key) ?? "pending");
     }
     this.#size += 1 + keys.length;
-    this.#setOutcome(node, judge(node));
+    this.#setOutcome(node, evaluate(node));
     return node;
   }
 
@@ -100,20 +100,20 @@ export class FutureTree {
     let node = changed;
     for (;;) {
       const { outcome: before, parent } = node;
-      const after = judge(node);
+      const after = evaluate(node);
       if (after === before) return;
       this.#setOutcome(node, after);
       if (parent === undefined) return;
       parent.nested[before]--;
       parent.nested[after]++;
-      if (after !== "pending") parent.firstDone = Math.min(parent.firstDone, node.place);
-      else if (parent.firstDone === node.place) findFirstDone(parent);
+      if (after !== "pending") parent.firstDone = Math.min(parent.firstDone, node.position);
+      else if (parent.firstDone === node.position) findFirstDone(parent);
       node = parent;
     }
   }
 
   #setOutcome(node: Node, outcome: Outcome): void {
-    if (isDecided(node.future)) {
+    if (canShortCircuit(node.future)) {
       if (node.outcome === "either") this.#stops--;
       if (outcome === "either") this.#stops++;
     }
@@ -132,21 +132,21 @@ function keysOf({ completions, signals, namedSignals }: Future): readonly Notifi
 
 function findWaiting(
   node: Node,
-  waiting: Map<NotificationKey, { readonly node: Node; readonly place: number }[]>,
+  waiting: Map<NotificationKey, { readonly node: Node; readonly position: number }[]>,
 ): typeof waiting {
-  for (const [place, key] of keysOf(node.future).entries()) {
+  for (const [position, key] of keysOf(node.future).entries()) {
     const present = waiting.get(key);
-    if (present === undefined) waiting.set(key, [{ node, place }]);
-    else present.push({ node, place });
+    if (present === undefined) waiting.set(key, [{ node, position }]);
+    else present.push({ node, position });
   }
   for (const child of node.children) findWaiting(child, waiting);
   return waiting;
 }
 
-function takeOwn(node: Node, place: number, outcome: Outcome): void {
+function takeOwn(node: Node, position: number, outcome: Outcome): void {
   node.own[outcome]++;
-  if (outcome === "pending" || place > (node.firstOwn?.place ?? place)) return;
-  node.firstOwn = { place, outcome };
+  if (outcome === "pending" || position > (node.firstOwn?.position ?? position)) return;
+  node.firstOwn = { position, outcome };
 }
 
 /** Advances `firstDone` past pending children. All children before it are known to be pending. */
@@ -159,14 +159,14 @@ function findFirstDone(node: Node): void {
  * Returns true if the node short-circuits: one child can settle it with one outcome, while the
  * opposite outcome needs all children.
  */
-function isDecided({ combinator }: Future): boolean {
+function canShortCircuit({ combinator }: Future): boolean {
   return (
     combinator === "first-succeeded-or-all-failed" || combinator === "all-succeeded-or-first-failed"
   );
 }
 
 /** Computes the outcome of a node from those of its leaves and children. */
-function judge(node: Node): Outcome {
+function evaluate(node: Node): Outcome {
   const { own, nested } = node;
   const isOneMissing = own.pending + nested.pending > 0;
   const { combinator } = node.future;

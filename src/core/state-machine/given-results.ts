@@ -62,8 +62,8 @@ export function withResult(
   if (type === undefined) return undefined;
   const completionId = resultCompletionOf(step.body);
   const entry = { ...step, type, body: encodeCompletion(type, completionId, result) };
-  const place = entries.findIndex(
+  const completionIndex = entries.findIndex(
     (each) => isNotificationType(each.type) && readNotificationHead(each.body).key === completionId,
   );
-  return place < 0 ? [...entries, entry] : entries.with(place, entry);
+  return completionIndex < 0 ? [...entries, entry] : entries.with(completionIndex, entry);
 }

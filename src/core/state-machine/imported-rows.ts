@@ -1,11 +1,11 @@
 /** A row that `stet import` has read from another server. Storing a row twice changes nothing. */
 import type {
+  DeploymentPin,
   Future,
   InvocationId,
   InvocationMetadata,
   InvocationResult,
   JournalEntry,
-  Pin,
 } from "#core/model/index";
 
 export type ImportedRow = CopiedRow | WakingRow;
@@ -66,7 +66,7 @@ export interface ImportedInvocation {
   readonly kind: "invocation";
   readonly id: InvocationId;
   readonly metadata: ImportedMetadata;
-  readonly pin: Pin | undefined;
+  readonly pin: DeploymentPin | undefined;
   readonly runningAtMs: number;
   /**
    * The first entries of the journal. A completed invocation has its whole journal here, or none.

@@ -17,14 +17,13 @@ export type {
   OpenChange,
 } from "./audit.ts";
 export {
-  type Awaited,
   type AwaitedState,
+  type AwakeableOrPromise,
   findSignalEntry,
   resultOfAwaited,
   stateOfAwaited,
 } from "./awaited.ts";
 export {
-  type Change,
   type ChangeLogHead,
   type ChangeLogRequest,
   type ChangeLogSettings,
@@ -35,38 +34,44 @@ export {
   type ChangeSink,
   type ChangeTable,
   endOfChanges,
+  type FeedChange,
 } from "./change-log.ts";
 export type {
   AnyTimer,
   Command,
   CommandOf,
   DeliveredMessage,
-  Expiry,
   GivenResult,
   LimitRule,
   LogRecord,
   PartitionRule,
   PinChange,
   RequestId,
+  RetentionExpiry,
   ScheduleChange,
   StateMutation,
   Timer,
   WorkflowInstance,
 } from "./command.ts";
+export { wasRefused } from "./completion.ts";
 export type { Effect, JournalEvent } from "./effect.ts";
 export { compareCodePoints } from "./entries/state.ts";
 export type { EventRule } from "./event-rules.ts";
 export { eventRulesOf, sendsResultOf } from "./event-rules.ts";
+export { findExcessiveCost } from "./flow-control/home/refusals.ts";
 export { LimitQueue } from "./flow-control/limit-queue.ts";
 export { isTargetLimited, limitPaths, matchingRule } from "./flow-control/limits.ts";
 export { pauseOf, QUEUE_MARK } from "./flow-control/paused-queues.ts";
-export { type Holding, queueOf, type Wait, waitOf } from "./flow-control/wait-reason.ts";
+export {
+  type HeldSlots,
+  type InvocationWait,
+  queueKindOf,
+  waitOf,
+} from "./flow-control/wait-reason.ts";
 export { headersForNewInput } from "./given-results.ts";
-export { wasRefused } from "./completion.ts";
-export { findExcessiveCost } from "./flow-control/home/refusals.ts";
+export type { Group, GroupMember, GroupTable, GroupWindow } from "./groups/group-row.ts";
 export { changeGroup } from "./groups/member.ts";
 export { describeBusySingleton } from "./groups/singleton.ts";
-export type { Group, GroupTable, Member, Window } from "./groups/group-row.ts";
 export { keepsLineages, LINEAGE_RULE, lineageOf } from "./lineage.ts";
 export { nextRow, segmentsWith } from "./note-change.ts";
 export { readNotificationHead, signalKey } from "./notification-head.ts";
@@ -91,7 +96,7 @@ export type {
   PartitionState,
   PromiseListener,
   PromiseStatus,
-  QueuedItem,
+  QueuedInboxItem,
   RememberedReply,
   ReplyTable,
   ScheduleTable,
@@ -101,20 +106,20 @@ export type {
 } from "./partition-state.ts";
 export {
   ALL_STREAMS,
-  type Floor,
+  type HighWatermark,
   type IngestBatch,
-  LISTED,
+  type LaggingKeyRange,
+  type LowWatermark,
   type NumberedCall,
+  PRODUCER_LIST_ROW,
   type Producer,
   type ProducerList,
   type ProducerRow,
   type ProducerTable,
-  type RangeBehind,
   resumeOffsetOf,
-  type StreamMark,
-  standingOf,
-  type TakenMark,
+  type SourceStreamOffset,
+  streamProgressOf,
 } from "./producers.ts";
 export { REPEATED_WITHIN_MS } from "./repeated-request.ts";
 export { isResolved } from "./resolve-future.ts";
-export type { ScheduleTurn } from "./schedules.ts";
+export type { ScheduleWakeUp } from "./schedules.ts";

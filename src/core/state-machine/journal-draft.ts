@@ -12,7 +12,7 @@ import {
   NOTIFICATION_TYPES,
   type NotificationResult,
   type SignalId,
-  type StartedFacts,
+  type StartedFields,
 } from "#core/model/index";
 import type { JournalEvent } from "./effect.ts";
 import type { NotificationKey } from "./partition-state.ts";
@@ -40,16 +40,16 @@ export class JournalDraft {
   constructor(
     turn: Turn,
     owner: { readonly id: InvocationId; readonly token: number | undefined },
-    facts: Pick<StartedFacts, "journal">,
+    started: Pick<StartedFields, "journal">,
   ) {
     this.#turn = turn;
     this.id = owner.id;
     this.#token = owner.token;
-    this.#length = facts.journal.length;
-    this.#commandCount = facts.journal.commandCount;
-    this.#outputIndex = facts.journal.outputIndex;
-    this.#eventCount = facts.journal.eventCount;
-    this.#lastEvent = facts.journal.lastEvent;
+    this.#length = started.journal.length;
+    this.#commandCount = started.journal.commandCount;
+    this.#outputIndex = started.journal.outputIndex;
+    this.#eventCount = started.journal.eventCount;
+    this.#lastEvent = started.journal.lastEvent;
   }
 
   /** Returns the journal's current position. */

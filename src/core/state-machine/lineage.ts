@@ -10,13 +10,13 @@
 import { writeUtf8 } from "#base/utf8";
 import {
   encodeBase62,
-  type Firing,
   type InvocationId,
   type InvocationMetadata,
   type InvocationRequest,
   type InvocationStatus,
   isEventService,
   isWorkflowRun,
+  type ScheduleFiring,
   type ScheduleStatus,
   sha256,
 } from "#core/model/index";
@@ -35,7 +35,7 @@ export const LINEAGE_RULE: PartitionRule = { kind: "lineage" };
 /** The stored lineage of an invocation that its idempotency key or workflow key identifies. */
 const BY_KEY = "key";
 const LINEAGE_BYTES = 16;
-const room = new Uint8Array(1024);
+const scratch = new Uint8Array(1024);
 
 export function keepsLineages(state: PartitionState): boolean {
   return state.rules().at(-1)?.kind === "lineage";
@@ -82,7 +82,7 @@ export function lineageAtEnd(
  * Returns a name that survives a restore: the invocation's id, or its lineage if a repeat would
  * have another id.
  */
-export function lastingNameOf(id: InvocationId, metadata: InvocationMetadata): string {
+export function stableNameOf(id: InvocationId, metadata: InvocationMetadata): string {
   const { lineage, idempotencyKey, invokedBy } = metadata;
   const isMade = invokedBy.kind === "service" || invokedBy.kind === "subscription";
   return isMade && idempotencyKey === undefined ? (lineage ?? id) : id;
@@ -93,8 +93,8 @@ export function lastingNameOf(id: InvocationId, metadata: InvocationMetadata): s
  *
  * @param origin the caller's lineage, and the number of its command
  */
-export function lineageOfCallee(place: string): string {
-  return hashOf(place);
+export function lineageOfCallee(origin: string): string {
+  return hashOf(origin);
 }
 
 /** Returns the call of a source's record, with a lineage derived from the record's position. */
@@ -106,8 +106,8 @@ export function withRecordLineage(
   // offsets may belong to other rows.
   if (request.idempotencyKey !== undefined) return request;
   const workflow = isWorkflowRun(request.target) ? request.id : "";
-  const place = `${subscriptionId}/${epoch}/${generation}/${offset}/${workflow}/${stream}`;
-  return { ...request, lineage: hashOf(place) };
+  const origin = `${subscriptionId}/${epoch}/${generation}/${offset}/${workflow}/${stream}`;
+  return { ...request, lineage: hashOf(origin) };
 }
 
 /**
@@ -117,7 +117,7 @@ export function withRecordLineage(
 export function lineageOfFiring(
   turn: Turn,
   { definition, calledUpToMs }: ScheduleStatus,
-  { dueMs, cause }: Firing,
+  { dueMs, cause }: ScheduleFiring,
   { id, retention }: Pick<InvocationRequest, "id" | "retention">,
 ): string | undefined {
   if (cause === "trigger" || !keepsLineages(turn.state)) return undefined;
@@ -152,6 +152,6 @@ function acceptanceOf(id: InvocationId, { createdAtMs, incarnation }: Invocation
 }
 
 function hashOf(text: string): string {
-  const bytes = text.length * 3 <= room.length ? room : new Uint8Array(text.length * 3);
+  const bytes = text.length * 3 <= scratch.length ? scratch : new Uint8Array(text.length * 3);
   return encodeBase62(sha256(bytes.subarray(0, writeUtf8(text, bytes, 0))), 0, LINEAGE_BYTES);
 }

@@ -29,7 +29,7 @@ export function sendLater(turn: Turn, message: OutboxMessage): void {
 }
 
 /** An invocation's result, as it is sent to waiting callers. */
-export interface Answered {
+export interface ResultForSinks {
   readonly invocationId: InvocationId;
   /** Undefined if there is no such invocation. */
   readonly target: InvocationTarget | undefined;
@@ -38,7 +38,7 @@ export interface Answered {
 }
 
 /** Sends the result of an invocation to one sink. */
-export function answer(turn: Turn, sink: ResponseSink, from: Answered): void {
+export function answer(turn: Turn, sink: ResponseSink, from: ResultForSinks): void {
   if (sink.kind === "page") {
     const { invocationId: targetId, target, result } = from;
     sendLater(turn, { kind: "answer-page", targetId, page: sink.page, target, result });

@@ -1,13 +1,13 @@
 /** Appends to the change feed, in the same record as the change itself. */
 import type { InvocationId, InvocationMetadata, InvocationResult } from "#core/model/index";
 import {
-  type Change,
   type ChangeLogHead,
   type ChangeLogSettings,
   type ChangePosition,
   type ChangeRow,
   type ChangeSegment,
   endOfChanges,
+  type FeedChange,
 } from "./change-log.ts";
 import type { Turn } from "./turn.ts";
 
@@ -17,7 +17,7 @@ const SEGMENTS = 32;
 const ROW_BYTES = 80;
 
 /** Appends a change to the feed, if the feed is on for the service. */
-export function noteChange(turn: Turn, service: string, change: Change): void {
+export function noteChange(turn: Turn, service: string, change: FeedChange): void {
   const { changes } = turn.state;
   const { head } = changes;
   if (head?.settings === undefined) return;
@@ -33,7 +33,7 @@ export function noteChange(turn: Turn, service: string, change: Change): void {
 /** Builds the row for a change that follows the position `end`. */
 export function nextRow(
   end: ChangePosition,
-  change: Change,
+  change: FeedChange,
   { nowMs, logIndex }: Pick<Turn, "nowMs" | "logIndex">,
 ): ChangeRow {
   const mark = mix(mix(end.mark, nowMs), logIndex);
@@ -48,12 +48,12 @@ export function segmentsWith(
 ): readonly ChangeSegment[] {
   const size = sizeOf(change);
   const newest = before.at(-1);
-  const hasRoom =
+  const hasSpace =
     newest !== undefined &&
     newest.bytes < bytesMax / SEGMENTS &&
     timeMs - newest.startMs < retentionMs / SEGMENTS;
-  const open = hasRoom ? newest : { bytes: 0, largestBytes: 0, startMs: timeMs, endMs: timeMs };
-  const segments = before.slice(0, hasRoom ? -1 : undefined);
+  const open = hasSpace ? newest : { bytes: 0, largestBytes: 0, startMs: timeMs, endMs: timeMs };
+  const segments = before.slice(0, hasSpace ? -1 : undefined);
   segments.push({
     number,
     mark,
@@ -98,7 +98,7 @@ export function trimChanges(turn: Turn, head: ChangeLogHead): ChangeLogHead {
   return { ...head, start: { number, mark }, segments: segments.slice(count) };
 }
 
-function sizeOf(change: Change): number {
+function sizeOf(change: FeedChange): number {
   if (change.kind === "completed") {
     const { target, result } = change;
     const { service, handler, key = "", scope = "" } = target;

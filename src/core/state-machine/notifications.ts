@@ -4,7 +4,7 @@ import {
   type InvocationStatus,
   type NotificationResult,
   type SignalId,
-  type StartedFacts,
+  type StartedFields,
 } from "#core/model/index";
 import type { StartedStatus } from "./completion.ts";
 import { hasRun, type ResumedStatus, startOrWait } from "./flow-control/admission.ts";
@@ -49,7 +49,7 @@ export function appendNotification(
   const status = turn.state.invocations.get(id);
   if (status === undefined || !takesNotifications(status)) return false;
   if (isOfEarlierRun(notification, status)) return false;
-  const started = startedFacts(status);
+  const started = startedFieldsOf(status);
   const token = status.kind === "invoked" ? status.token : undefined;
   const draft = new JournalDraft(turn, { id, token }, started);
   if (notification.kind === "signal") {
@@ -82,7 +82,7 @@ export function takesNotifications(
 }
 
 /** Journal, pin and times of an invocation that has run. */
-export function startedFacts(status: StartedStatus | ResumedStatus): StartedFacts {
+export function startedFieldsOf(status: StartedStatus | ResumedStatus): StartedFields {
   return status.kind === "inboxed" ? status.resumed : status;
 }
 

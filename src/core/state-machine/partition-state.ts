@@ -42,7 +42,7 @@ export type InboxItem =
   | { readonly kind: "mutation"; readonly mutation: StateMutation };
 
 /** An inbox item with its sequence number. */
-export interface QueuedItem {
+export interface QueuedInboxItem {
   readonly sequence: number;
   readonly item: InboxItem;
 }
@@ -162,7 +162,7 @@ export interface ObjectTables {
 
   /** The waiting items by sequence number: all of them, or the first `countMax`. */
   inbox(instance: string, countMax?: number): ReadonlyMap<number, InboxItem>;
-  inboxHead(instance: string): QueuedItem | undefined;
+  inboxHead(instance: string): QueuedInboxItem | undefined;
   addInboxItem(instance: string, sequence: number, item: InboxItem): void;
   removeInboxItem(instance: string, sequence: number): void;
   /** Undefined unless a call of the object waits in a group. */

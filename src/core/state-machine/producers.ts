@@ -44,7 +44,7 @@ export interface IngestBatch extends Producer {
    * any.
    */
   readonly floor?: number | undefined;
-  /** The fingerprint that belongs to `floor`; see `LowWatermark`. */
+  /** The fingerprint that belongs to `lowWatermark`; see `LowWatermark`. */
   readonly landmark?: string | undefined;
 }
 
@@ -59,23 +59,23 @@ export interface ProducerList {
 
 export interface ProducerRow {
   readonly epoch: number;
-  readonly streams: readonly TakenMark[];
+  readonly streams: readonly HighWatermark[];
   /**
    * The highest low watermark of each stream. It filters out no calls: the next reader resumes from
    * it.
    */
-  readonly floors: readonly Floor[];
+  readonly floors: readonly LowWatermark[];
 }
 
 /** An offset in one generation of a source's stream. */
-export interface StreamMark {
+export interface SourceStreamOffset {
   readonly stream: string;
   readonly generation: number;
   readonly offset: number;
 }
 
 /** An offset below which the partition has all its calls of a stream. Readers resume from it. */
-export interface Floor extends StreamMark {
+export interface LowWatermark extends SourceStreamOffset {
   /**
    * A fingerprint by which the source recognises the last record before the low watermark, even if
    * that record has another offset by then.
@@ -84,16 +84,16 @@ export interface Floor extends StreamMark {
 }
 
 /** The highest offset of a stream that the partition has accepted. */
-export interface TakenMark extends StreamMark {
+export interface HighWatermark extends SourceStreamOffset {
   /**
    * Empty except after a restore that merged partitions. The first range that contains a key
    * applies.
    */
-  readonly behind: readonly RangeBehind[];
+  readonly behind: readonly LaggingKeyRange[];
 }
 
 /** Partition keys that came from a partition which had not reached the highest offset. */
-export interface RangeBehind {
+export interface LaggingKeyRange {
   /** The range of partition keys. Both ends are inclusive. */
   readonly start: bigint;
   readonly end: bigint;
@@ -110,13 +110,13 @@ export interface ProducerTable {
 }
 
 /** Name of the row that holds the epoch of the latest `ProducerList`. */
-export const LISTED = "";
+export const PRODUCER_LIST_ROW = "";
 
 /** A partition's progress in the stream of a batch. */
-interface Standing {
+interface StreamProgress {
   /** Undefined before the first call. */
-  readonly mark: TakenMark | undefined;
-  readonly floor: Floor | undefined;
+  readonly mark: HighWatermark | undefined;
+  readonly floor: LowWatermark | undefined;
   /** The subscription's row for the batch's epoch. */
   readonly row: ProducerRow;
   /** The calls of the batch that the partition has not accepted yet. */
@@ -127,27 +127,31 @@ interface Standing {
  * Compares a batch with the partition's progress. Returns undefined if the batch is fenced: its
  * subscription was deleted or had a seek after the batch was made.
  */
-export function standingOf({ rows }: ProducerTable, batch: IngestBatch): Standing | undefined {
+export function streamProgressOf(
+  { rows }: ProducerTable,
+  batch: IngestBatch,
+): StreamProgress | undefined {
   const row = rows.get(batch.subscriptionId);
   const isKnown = row?.epoch === batch.epoch;
   // A `ProducerList` gives each subscription a row, so a subscription without a row is valid only
   // if it is newer than the list.
-  if (!isKnown && batch.epoch <= ((row ?? rows.get(LISTED))?.epoch ?? 0)) return undefined;
+  if (!isKnown && batch.epoch <= ((row ?? rows.get(PRODUCER_LIST_ROW))?.epoch ?? 0))
+    return undefined;
   const present = isKnown ? row : { epoch: batch.epoch, streams: [], floors: [] };
   const mark = present.streams.find(({ stream }) => stream === batch.stream);
-  const floor = present.floors.find(({ stream }) => stream === batch.stream);
+  const lowWatermark = present.floors.find(({ stream }) => stream === batch.stream);
   if (mark !== undefined && mark.generation > batch.generation) return undefined;
-  if (floor !== undefined && floor.generation > batch.generation) return undefined;
+  if (lowWatermark !== undefined && lowWatermark.generation > batch.generation) return undefined;
   const taken = mark?.generation === batch.generation ? mark : undefined;
   return {
     mark: taken,
-    floor: floor?.generation === batch.generation ? floor : undefined,
+    floor: lowWatermark?.generation === batch.generation ? lowWatermark : undefined,
     row: present,
     unseen: taken ? batch.calls.filter((call) => isUnseen(taken, call)) : batch.calls,
   };
 }
 
-function isUnseen(mark: TakenMark, { offset, request }: NumberedCall): boolean {
+function isUnseen(mark: HighWatermark, { offset, request }: NumberedCall): boolean {
   if (offset > mark.offset) return true;
   if (mark.behind.length === 0) return false;
   const key = partitionKeyOf(request.id);
@@ -158,11 +162,11 @@ function isUnseen(mark: TakenMark, { offset, request }: NumberedCall): boolean {
 /**
  * Returns the high watermark after accepting the call at `offset`, which implies all earlier calls.
  */
-export function markAfter(
+export function highWatermarkAfter(
   { stream, generation }: IngestBatch,
-  before: TakenMark | undefined,
+  before: HighWatermark | undefined,
   offset: number,
-): TakenMark {
+): HighWatermark {
   if (before === undefined || offset >= before.offset) {
     return { stream, generation, offset, behind: [] };
   }
@@ -176,16 +180,25 @@ export function markAfter(
 /**
  * Returns the low watermark that a batch sets, or undefined if it adds nothing to the current one.
  */
-export function floorAfter(batch: IngestBatch, before: Floor | undefined): Floor | undefined {
-  const { stream, generation, floor: offset, landmark } = batch;
+export function lowWatermarkAfter(
+  batch: IngestBatch,
+  before: LowWatermark | undefined,
+): LowWatermark | undefined {
+  const { stream, generation, floor: offset, landmark: fingerprint } = batch;
   if (offset === undefined) return undefined;
-  const addsLandmark = offset === before?.offset && landmark !== undefined && !before.landmark;
-  if (offset <= (before?.offset ?? -1) && !addsLandmark) return undefined;
-  return { stream, generation, offset, ...(landmark !== undefined && { landmark }) };
+  const addsFingerprint =
+    offset === before?.offset && fingerprint !== undefined && !before.landmark;
+  if (offset <= (before?.offset ?? -1) && !addsFingerprint) return undefined;
+  return {
+    stream,
+    generation,
+    offset,
+    ...(fingerprint !== undefined && { landmark: fingerprint }),
+  };
 }
 
 /** Replaces the mark of one stream in a list. Returns the list unchanged if `mark` is undefined. */
-export function withMark<Mark extends StreamMark>(
+export function withMark<Mark extends SourceStreamOffset>(
   marks: readonly Mark[],
   mark: Mark | undefined,
 ): readonly Mark[] {
@@ -194,10 +207,10 @@ export function withMark<Mark extends StreamMark>(
 
 /** Returns the offset below which a partition has all its calls of a stream, if it has one. */
 export function resumeOffsetOf(
-  mark: TakenMark | undefined,
-  floor: number | undefined,
+  mark: HighWatermark | undefined,
+  lowWatermark: number | undefined,
 ): number | undefined {
-  if (mark === undefined) return floor;
+  if (mark === undefined) return lowWatermark;
   const next = Math.min(mark.offset + 1, ...mark.behind.map(({ nextOffset }) => nextOffset));
-  return next === 0 ? floor : Math.max(next, floor ?? 0);
+  return next === 0 ? lowWatermark : Math.max(next, lowWatermark ?? 0);
 }

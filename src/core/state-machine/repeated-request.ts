@@ -22,7 +22,7 @@ type OnceCommand = Extract<Command, { readonly deduplicationId?: string | undefi
  * Repeats the reply to a request that an earlier record has carried out, and returns true if so.
  * Senders retry when they cannot tell whether a former leader committed their request.
  */
-export function isAnsweredBefore(turn: Turn, command: Command): boolean {
+export function replyIfRepeated(turn: Turn, command: Command): boolean {
   if (!isOnceCommand(command)) return false;
   const known = turn.state.replies.find(command.deduplicationId);
   if (known === undefined) return false;
@@ -35,7 +35,7 @@ export function isAnsweredBefore(turn: Turn, command: Command): boolean {
  *
  * @param firstEffect index of the first effect of this record
  */
-export function rememberAnswer(turn: Turn, command: Command, firstEffect: number): void {
+export function rememberReply(turn: Turn, command: Command, firstEffect: number): void {
   if (!isOnceCommand(command)) return;
   const { deduplicationId, requestId } = command;
   let answered: PartitionReply = { kind: "accepted" };
@@ -97,7 +97,7 @@ function keptOf({ state }: Turn, failure: Failure): Failure | undefined {
 }
 
 /** Replies to a request that is retried after its invocation has ended, and returns true if so. */
-export function isEnded(turn: Turn, command: CommandOf<"invoke">): boolean {
+export function replyIfEnded(turn: Turn, command: CommandOf<"invoke">): boolean {
   const { request, requestId, mode, submission } = command;
   const { id: invocationId, target, executionTimeMs } = request;
   if (submission === undefined || turn.state.invocations.get(invocationId) !== undefined)

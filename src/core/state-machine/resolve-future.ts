@@ -8,13 +8,13 @@ type Notifications = ReadonlyMap<NotificationKey, NotificationOutcome>;
 const SMALL_MAX = 32;
 
 /** The cached tree of a large future, and the notifications that it has taken into account. */
-interface Known {
+interface CachedTree {
   readonly tree: FutureTree;
   readonly notifications: Notifications;
   count: number;
 }
 
-const known = new WeakMap<Future, Known>();
+const known = new WeakMap<Future, CachedTree>();
 
 /**
  * Returns whether a suspended invocation should resume.
@@ -29,11 +29,11 @@ export function isResolved(
 ): boolean {
   const present = known.get(future);
   if (latest === undefined || present?.notifications !== notifications) {
-    return look(future, notifications);
+    return evaluate(future, notifications);
   }
   // A record that was undone is being applied again, and the tree already has its notification.
   if (notifications.size === present.count) return present.tree.isResolved;
-  if (notifications.size !== present.count + 1) return look(future, notifications);
+  if (notifications.size !== present.count + 1) return evaluate(future, notifications);
   present.count++;
   present.tree.note(latest, notifications.get(latest) as NotificationOutcome);
   return present.tree.isResolved;
@@ -46,7 +46,7 @@ export function wouldResolve(future: Future, notifications: Notifications, key: 
   return tree.isResolved;
 }
 
-function look(future: Future, notifications: Notifications): boolean {
+function evaluate(future: Future, notifications: Notifications): boolean {
   const tree = new FutureTree(future, notifications);
   if (tree.size > SMALL_MAX) known.set(future, { tree, notifications, count: notifications.size });
   return tree.isResolved;

@@ -1,8 +1,6 @@
 /** The behaviour of schedules when a time is due, and when one of their calls ends. */
 import {
   CANCEL_SIGNAL,
-  callOf,
-  type Firing,
   type InvocationId,
   type InvocationResult,
   isFirstCall,
@@ -12,11 +10,13 @@ import {
   type ResolvedCallee,
   SCHEDULE_RESULT,
   SCHEDULE_RUNS_MAX,
+  type ScheduleFiring,
   type ScheduleResult,
   type ScheduleRun,
   type ScheduleStatus,
+  scheduledCallOf,
+  scheduleProblemOf,
   shortenText,
-  troubleOf,
   wakeTimeOf,
 } from "#core/model/index";
 import { lineageOfFiring } from "./lineage.ts";
@@ -51,10 +51,10 @@ export function putSchedule(
   }
   if (after === undefined) turn.state.schedules.delete(id);
   else turn.state.schedules.put(id, after);
-  const trouble = after && troubleOf(after);
-  if (trouble === (before && troubleOf(before))) return;
+  const problem = after && scheduleProblemOf(after);
+  if (problem === (before && scheduleProblemOf(before))) return;
   const name = (after ?? before)?.definition.name ?? "";
-  turn.effects.push({ kind: "schedule-stopped", name, trouble });
+  turn.effects.push({ kind: "schedule-stopped", name, problem });
 }
 
 /**
@@ -67,7 +67,7 @@ function lasting({ callee }: ScheduleStatus): ResolvedCallee | undefined {
   return rest;
 }
 
-function isRead({ callee }: ScheduleStatus, { dueMs }: Firing): boolean {
+function isRead({ callee }: ScheduleStatus, { dueMs }: ScheduleFiring): boolean {
   return callee?.isReadPerCall !== true || callee.readForMs === dueMs;
 }
 
@@ -80,11 +80,11 @@ export function timerOf(scheduleId: InvocationId, timeMs: number) {
  *
  * @returns the schedule afterwards, which the caller stores
  */
-export function fire(
+export function fireDueTime(
   turn: Turn,
   id: InvocationId,
   status: ScheduleStatus,
-  firing: Firing,
+  firing: ScheduleFiring,
   isStrict?: boolean,
 ): ScheduleStatus {
   const { running, waiting, definition } = status;
@@ -129,7 +129,7 @@ function start(
   turn: Turn,
   id: InvocationId,
   status: ScheduleStatus,
-  firing: Firing,
+  firing: ScheduleFiring,
 ): ScheduleStatus {
   if (!isRead(status, firing)) return { ...status, waiting: [...status.waiting, firing] };
   const { callee, definition, incarnation, running } = status;
@@ -149,7 +149,7 @@ function start(
   if (callee.problem !== undefined) {
     return end(turn, counted, firing, { outcome: "failed", reason: `[400] ${callee.problem}` });
   }
-  const call = callOf(definition, callee, firing);
+  const call = scheduledCallOf(definition, callee, firing);
   if (isFirstCall(status, callee, firing)) turn.state.invocations.markFresh(call.id);
   send(turn, {
     kind: "invoke",
@@ -181,7 +181,7 @@ function start(
 function noteDue(
   turn: Turn,
   { calledUpToMs }: ScheduleStatus,
-  { dueMs, cause }: Firing,
+  { dueMs, cause }: ScheduleFiring,
 ): number | undefined {
   if (cause === "trigger") return calledUpToMs;
   turn.state.schedules.noteDueCall(dueMs);
@@ -201,7 +201,10 @@ export function finishRun(
   const rest = { ...status, running: status.running.filter((other) => other !== run) };
   const isReplaced = run.isReplaced === true && result.kind === "failure";
   const after = isReplaced
-    ? note(turn, rest, run, { outcome: "skipped", reason: "it was cancelled for a later due time" })
+    ? recordScheduleResult(turn, rest, run, {
+        outcome: "skipped",
+        reason: "it was cancelled for a later due time",
+      })
     : end(turn, rest, run, outcomeOf(result));
   putSchedule(turn, id, status, startWaiting(turn, id, after));
 }
@@ -231,7 +234,7 @@ function outcomeOf(result: InvocationResult | NotificationResult): Outcome {
 function end(
   turn: Turn,
   status: ScheduleStatus,
-  firing: Firing & { readonly invocationId?: InvocationId },
+  firing: ScheduleFiring & { readonly invocationId?: InvocationId },
   outcome: Outcome,
 ): ScheduleStatus {
   const failuresInRow = outcome.outcome === "failed" ? status.failuresInRow + 1 : 0;
@@ -239,18 +242,27 @@ function end(
   const isTooMany = failuresMax > 0 && failuresInRow >= failuresMax;
   const stopped = { atMs: turn.nowMs, reason: "failures" } as const;
   const pause = status.pause ?? (isTooMany ? stopped : undefined);
-  return note(turn, { ...status, failuresInRow, pause }, firing, outcome);
+  return recordScheduleResult(turn, { ...status, failuresInRow, pause }, firing, outcome);
 }
 
-function skip(turn: Turn, status: ScheduleStatus, firing: Firing, reason: string): ScheduleStatus {
-  return note(turn, status, firing, { outcome: "skipped", reason });
+function skip(
+  turn: Turn,
+  status: ScheduleStatus,
+  firing: ScheduleFiring,
+  reason: string,
+): ScheduleStatus {
+  return recordScheduleResult(turn, status, firing, { outcome: "skipped", reason });
 }
 
 /** Adds an outcome to the schedule's recent results. */
-export function note(
+export function recordScheduleResult(
   turn: Turn,
   status: ScheduleStatus,
-  { dueMs, cause, invocationId }: Firing & { readonly invocationId?: InvocationId | undefined },
+  {
+    dueMs,
+    cause,
+    invocationId,
+  }: ScheduleFiring & { readonly invocationId?: InvocationId | undefined },
   { outcome, reason, untilMs }: Outcome & { readonly untilMs?: number },
 ): ScheduleStatus {
   const result: ScheduleResult = {
@@ -296,7 +308,7 @@ export function withoutCallsBeyond(status: ScheduleStatus): ScheduleStatus {
 }
 
 /** The plan that the leader has computed for a schedule whose timer is due. */
-export interface ScheduleTurn {
+export interface ScheduleWakeUp {
   readonly scheduleId: InvocationId;
   /**
    * The schedule's incarnation and wake time when the plan was made. The plan is ignored if either
@@ -305,7 +317,7 @@ export interface ScheduleTurn {
   readonly incarnation: number;
   readonly wakeMs: number;
   readonly callee: ResolvedCallee | undefined;
-  readonly firings: readonly Firing[];
+  readonly firings: readonly ScheduleFiring[];
   /** Due times that are skipped because they are too old. */
   readonly missed: MissedTimes | undefined;
   readonly next: ScheduleStatus["next"];

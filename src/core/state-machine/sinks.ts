@@ -3,7 +3,7 @@
  * may wait for one invocation or promise, but one record must do bounded work.
  */
 import type { InvocationId, InvocationResult, ResponseSink } from "#core/model/index";
-import { type Answered, answer, sendLater } from "./messages.ts";
+import { answer, type ResultForSinks, sendLater } from "./messages.ts";
 import type { Turn } from "./turn.ts";
 
 /** A sink that refers to a page of further sinks. */
@@ -40,7 +40,7 @@ export function storePage(turn: Turn, sinks: readonly ResponseSink[]): SinkPage 
 }
 
 /** Sends the result to all waiting callers: to some now, and to the rest in later records. */
-export function answerAll(turn: Turn, sinks: readonly ResponseSink[], from: Answered): void {
+export function answerAll(turn: Turn, sinks: readonly ResponseSink[], from: ResultForSinks): void {
   const answersMax = answersOfOneRecord(from.result);
   for (let i = 0; i < sinks.length; i++) {
     if (i === answersMax) {
@@ -52,7 +52,7 @@ export function answerAll(turn: Turn, sinks: readonly ResponseSink[], from: Answ
 }
 
 /** Answers the sinks of a page, and removes the page. */
-export function answerPage(turn: Turn, page: number, from: Answered): void {
+export function answerPage(turn: Turn, page: number, from: ResultForSinks): void {
   const sinks = turn.state.sinkPages.get(page);
   turn.state.sinkPages.delete(page);
   answerAll(turn, sinks, from);

@@ -6,7 +6,7 @@ import type {
 } from "@restatedev/restate-sdk";
 import type { Ingress, IngressClient } from "@restatedev/restate-sdk-clients";
 import { printReports, type ServiceList, type ServiceReport } from "#core/api-types/registry";
-import { findValueProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/scope-name";
 import { createTransport } from "#runtime/invoker/index";
 import { createScanner } from "#runtime/partition/index";
 import { gateOf } from "./answer-gate.ts";
@@ -263,7 +263,7 @@ async function readWarnings(adminUrl: string, ofRules: ServiceReport): Promise<r
 }
 
 function checkScope(scope: string): string {
-  const problem = findValueProblem(scope);
+  const problem = findScopeNameProblem(scope);
   if (problem !== undefined) throw new Error(`"${scope}" is no scope: ${problem}`);
   return scope;
 }

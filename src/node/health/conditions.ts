@@ -2,7 +2,7 @@
 import { msToNextSecond } from "#base/next-second";
 import type { Cluster } from "#cluster";
 import type { ConditionCode, Conditions } from "#core/conditions/condition-table";
-import type { ScheduleTrouble } from "#core/model/index";
+import type { ScheduleProblem } from "#core/model/index";
 import type { InvokerStatistics, NodeInvoker } from "#runtime/invoker/index";
 import type { NodeWorld } from "../world.ts";
 import { findClockDifference } from "./clock-conditions.ts";
@@ -80,7 +80,7 @@ export function reportInvoker(conditions: Conditions, statistics: InvokerStatist
   conditions.replace("INVOKER_MEMORY_FULL", isFull ? [{ detail: memoryText }] : []);
 }
 
-type ScheduleTroubleList = readonly (readonly [name: string, trouble: ScheduleTrouble])[];
+type ScheduleTroubleList = readonly (readonly [name: string, trouble: ScheduleProblem])[];
 
 const SCHEDULE_CODES = { stopped: "SCHEDULE_STOPPED", "no-handler": "SCHEDULE_WITHOUT_HANDLER" };
 

@@ -1,7 +1,7 @@
 import { backupHealthOf } from "#backup/backups/watch-backups";
 import { readRestoredBackup } from "#backup/restore/report";
 import type { Cluster } from "#cluster";
-import type { BackupFacts, BackupStatus } from "#core/api-types/backups";
+import type { BackupStatus, ClusterBackupInfo } from "#core/api-types/backups";
 import { EXPOSITION_TYPE, joinExpositions } from "#platform/telemetry/index";
 import type { NodeInvoker } from "#runtime/invoker/index";
 import type { PartitionHost } from "#runtime/partition/index";
@@ -63,7 +63,7 @@ export class NodeStatus implements NodeEndpointOptions {
    * Returns the backup information for the cluster status. Ignores a failure to read the metadata,
    * since the status must be available whatever else is wrong.
    */
-  async describeBackups(): Promise<BackupFacts> {
+  async describeBackups(): Promise<ClusterBackupInfo> {
     const { cluster, backups } = this.#progress();
     const restoredFrom = cluster && readRestoredBackup(cluster.metadata).catch(() => undefined);
     return { backups, restoredFrom: await restoredFrom };

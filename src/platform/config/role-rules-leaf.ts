@@ -1,7 +1,7 @@
 import {
-  LIMIT_KINDS,
-  type LimitedRule,
-  PLACEHOLDER,
+  PATTERN_PLACEHOLDER,
+  RESTRICTION_KINDS,
+  type RestrictedRoleRule,
   ROLE_NAMES,
   type Role,
   type RoleRules,
@@ -9,7 +9,7 @@ import {
 import { choice, type Leaf, leaf } from "./leaf.ts";
 import { ValueError } from "./value-error.ts";
 
-const KINDS: readonly string[] = Object.values(LIMIT_KINDS);
+const KINDS: readonly string[] = Object.values(RESTRICTION_KINDS);
 const PATTERNS_MAX = 100;
 
 /** A table that maps names to roles, each with optional limits. */
@@ -23,7 +23,7 @@ export function roleRules(): Leaf<RoleRules> {
   });
 }
 
-function readRule(name: string, rule: unknown): Role | LimitedRule {
+function readRule(name: string, rule: unknown): Role | RestrictedRoleRule {
   const { role: written, ...limits } = isTable(rule) ? rule : { role: rule };
   const role = choice(ROLE_NAMES).parse(written);
   const lists = Object.entries(limits).map(([kind, patterns]) => {
@@ -39,7 +39,7 @@ function readPatterns(name: string, patterns: unknown): readonly string[] {
     throw new ValueError(`a list of 1 to ${PATTERNS_MAX} patterns, such as ["Shop*"]`, patterns);
   }
   const starCount = name.split("*").length - 1;
-  for (const [placeholder, number] of patterns.join(" ").matchAll(PLACEHOLDER)) {
+  for (const [placeholder, number] of patterns.join(" ").matchAll(PATTERN_PLACEHOLDER)) {
     if (Number(number) >= 1 && Number(number) <= starCount) continue;
     throw new ValueError(`the number of a * in "${name}", counted from 1`, placeholder);
   }

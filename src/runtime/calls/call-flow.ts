@@ -2,12 +2,12 @@
  * Reads the limit, cost and priority of a call. This must happen before its contents are encrypted.
  */
 import {
-  asComponent,
-  type CallFacts,
+  asLimitComponent,
   findHeaderValue,
   type Parsed,
   readField,
   type Template,
+  type TemplateInput,
   type UnreadableField,
 } from "#core/model/call-template";
 import { type HandlerFlow, parsePriority, type UnitsTemplate } from "#core/model/flow-metadata";
@@ -46,7 +46,7 @@ const AMOUNT = /^\s*\d+(?:\.\d+)?(?:[eE][+-]?\d+)?\s*$/;
  * Returns undefined if neither the handler's metadata nor the priority header sets any flow
  * control.
  */
-export function findFlow(source: FlowSource, call: CallFacts): FoundFlow | undefined {
+export function findFlow(source: FlowSource, call: TemplateInput): FoundFlow | undefined {
   const declared = source.flow;
   const header = findHeaderValue(call.headers, PRIORITY_HEADER);
   if ((declared === undefined && header === undefined) || !source.allowsFlow()) return undefined;
@@ -64,17 +64,21 @@ export function findFlow(source: FlowSource, call: CallFacts): FoundFlow | undef
   return { flow, problem };
 }
 
-function readLimit(parts: readonly Template[], call: CallFacts, report: ReportUnreadable): string {
+function readLimit(
+  parts: readonly Template[],
+  call: TemplateInput,
+  report: ReportUnreadable,
+): string {
   const fill = (part: Template[number]): string => {
     const value = typeof part === "string" ? part : readField(part, call);
     if (typeof value === "string") return value;
     report("limit", `${value.problem}, so such calls count under "${MISSING}"`);
     return MISSING;
   };
-  return parts.map((part) => asComponent(part.map(fill).join(""))).join("/");
+  return parts.map((part) => asLimitComponent(part.map(fill).join(""))).join("/");
 }
 
-function readCost({ flow, reportUnreadable }: FlowSource, call: CallFacts) {
+function readCost({ flow, reportUnreadable }: FlowSource, call: TemplateInput) {
   let problem: string | undefined;
   const units: Units = (flow?.cost ?? []).map(([unit, amount]) => {
     const count = readAmount(amount, call, Number.isSafeInteger);
@@ -123,7 +127,7 @@ export function readUsed(
 /** Also accepts the forms `1200.0`, `1.2e3` and `"1200"`, in which programs write amounts. */
 function readAmount(
   amount: UnitsTemplate[number][1],
-  call: CallFacts,
+  call: TemplateInput,
   isAllowed: (count: number) => boolean,
 ): number | UnreadableField {
   if (typeof amount === "number") return amount;

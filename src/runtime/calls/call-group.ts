@@ -1,5 +1,5 @@
 /** Reads the group of a call. This must happen before its contents are encrypted. */
-import { type CallFacts, readField, type Template } from "#core/model/call-template";
+import { readField, type Template, type TemplateInput } from "#core/model/call-template";
 import {
   BATCH_BYTES_MAX,
   type CallGroup,
@@ -67,7 +67,7 @@ export function withGroup(
  */
 function readName(
   name: Template,
-  call: CallFacts,
+  call: TemplateInput,
   report: ReportUnreadable,
 ): readonly string[] | undefined {
   const parts = name.map((part) => (typeof part === "string" ? part : readField(part, call)));

@@ -2,11 +2,11 @@
 import { hasCode } from "#core/errors/index";
 import { findHeaderValue } from "#core/model/call-template";
 import {
-  callOf,
   PRIORITY_HEADER,
   type ResolvedCallee,
   type ScheduleDefinition,
   type ScheduledCallee,
+  scheduledCallOf,
 } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import type { SchemaView } from "#runtime/schema/index";
@@ -43,7 +43,7 @@ export function resolveCallee(
   const read = (timeMs: number) => {
     if (!entry.flow && findHeaderValue(call.headers, PRIORITY_HEADER) === undefined) return {};
     const definition = { name, call: readable(call, encryption) };
-    const fired = callOf(definition, callee, { dueMs: timeMs, cause: "time" });
+    const fired = scheduledCallOf(definition, callee, { dueMs: timeMs, cause: "time" });
     const contents = { ...fired, wayIn: "schedule", limitKey } as const;
     const { flow, problem } = buildTerms(entry, contents, { hasIdempotencyKey: true });
     return { flow, problem };

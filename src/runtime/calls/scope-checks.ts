@@ -1,6 +1,6 @@
 /** Validates scopes and limit keys, which decide with which other calls a call shares capacity. */
 import type { ServiceType } from "#core/model/index";
-import { findValueProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/scope-name";
 
 /** The flow control features that are enabled. */
 export interface FlowFeatures {
@@ -35,7 +35,7 @@ export function checkScope(
   features: FlowFeatures,
 ): Checked<string | undefined> {
   if (scope === undefined) return NONE;
-  const reason = findValueProblem(scope);
+  const reason = findScopeNameProblem(scope);
   if (reason !== undefined) return refuse({ kind: "scope-malformed", reason });
   if (!features.scopes) return refuse({ kind: "scopes-off" });
   if (serviceType === "virtual-object" && !features.scopedVirtualObjects) {
@@ -57,7 +57,7 @@ export function checkLimitKey(
   const components = limitKey.split("/");
   if (components.length > 1 && components.at(-1) === "") components.pop();
   for (const component of components.slice(0, LIMIT_KEY_COMPONENTS_MAX)) {
-    const problem = findValueProblem(component);
+    const problem = findScopeNameProblem(component);
     if (problem === undefined) continue;
     const reason = `invalid limit-key component: ${problem}`;
     return refuse({ kind: "limit-key-malformed", reason });

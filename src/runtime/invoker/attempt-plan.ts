@@ -14,7 +14,7 @@ import {
   chooseVersion,
   encodeFrames,
   encodeStartFrame,
-  isSpokenVersion,
+  isSupportedVersion,
   type ProtocolVersion,
 } from "#core/service-protocol/index";
 import { readUsed } from "#runtime/calls/call-flow";
@@ -143,7 +143,7 @@ function versionOf(
       )
     );
   }
-  if (isSpokenVersion(pinned) && pinned >= min && pinned <= max) return pinned;
+  if (isSupportedVersion(pinned) && pinned >= min && pinned <= max) return pinned;
   return causeOf(
     "RT0014",
     `cannot resume the invocation: it runs on service protocol version ${pinned}, ` +

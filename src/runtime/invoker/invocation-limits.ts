@@ -3,7 +3,12 @@
  * and reports starts and rejections to them.
  */
 import type { Random } from "#base/random";
-import type { AttemptEvent, FailureNote, LimitGrant, Rejection } from "#core/model/index";
+import type {
+  AttemptEvent,
+  AttemptFailureReport,
+  BackOffError,
+  LimitGrant,
+} from "#core/model/index";
 import type { ActiveInvocation } from "./active-invocation.ts";
 import { type Deadline, type Deadlines, NOT_SCHEDULED } from "./deadlines.ts";
 import { findRetryAfter } from "./retry-after.ts";
@@ -122,7 +127,7 @@ export class InvocationLimits implements Deadline {
    * calls is overloaded.
    * @param requestedMs the retry delay that the SDK requested
    */
-  findRejection(message: string, nowMs: number, requestedMs = 0): Rejection | undefined {
+  findRejection(message: string, nowMs: number, requestedMs = 0): BackOffError | undefined {
     const word = this.#backOffOn.find((each) => hasWord(message, each));
     if (word === undefined) return undefined;
     const statedMs = findRetryAfter(message, nowMs) ?? 0;
@@ -154,10 +159,10 @@ export class InvocationLimits implements Deadline {
 
 /** Builds the note that informs an invocation's limits of a failed attempt. */
 export function failureNoteOf(
-  { neverStarted }: Pick<FailureNote, "neverStarted">,
+  { neverStarted }: Pick<AttemptFailureReport, "neverStarted">,
   waitMs: number,
-  rejection: Rejection | undefined,
-): FailureNote {
+  rejection: BackOffError | undefined,
+): AttemptFailureReport {
   const freesSlots = rejection !== undefined || waitMs >= FREES_SLOTS_MS;
   return { freesSlots, neverStarted, ...rejection };
 }

@@ -2,7 +2,7 @@ import { ChurningMap } from "#base/churning-map";
 import type {
   AttemptEvent,
   InvocationId,
-  IsDestroyed,
+  IsScopeKeyDestroyed,
   JournalEntry,
   LimitGrant,
 } from "#core/model/index";
@@ -328,7 +328,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     return this.#outages.listWithParked(invocations, partitionId);
   }
 
-  forgetContents(isDestroyed: IsDestroyed): void {
+  forgetContents(isDestroyed: IsScopeKeyDestroyed): void {
     for (const id of this.#outages.parked.idsOfDestroyed(isDestroyed)) this.#wake(id);
     for (const active of this.#invocations.values().concat(this.#lastReports.invocations())) {
       if (!isDestroyed(active.owner.scope)) continue;

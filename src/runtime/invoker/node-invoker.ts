@@ -1,4 +1,4 @@
-import type { DeploymentId, InvocationId, IsDestroyed } from "#core/model/index";
+import type { DeploymentId, InvocationId, IsScopeKeyDestroyed } from "#core/model/index";
 import type { WorkCounts } from "./deployment-work.ts";
 import type { AttemptToken, Invoker, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
 import type { StoredQueues } from "./stored-queues.ts";
@@ -51,7 +51,7 @@ export interface NodeInvoker extends Invoker {
   /**
    * Drops the failure details of destroyed scopes, and lets their invocations end without backoff.
    */
-  forgetContents(isDestroyed: IsDestroyed): void;
+  forgetContents(isDestroyed: IsScopeKeyDestroyed): void;
   /** Returns the current counts of running and waiting invocations. */
   statistics(): InvokerStatistics;
   /**

@@ -4,7 +4,7 @@ import type {
   DeploymentId,
   InvocationId,
   InvocationTarget,
-  IsDestroyed,
+  IsScopeKeyDestroyed,
 } from "#core/model/index";
 import type { RetryPolicy } from "#runtime/schema/index";
 import { ActiveInvocation, type ActiveInvocationDriver } from "./active-invocation.ts";
@@ -157,7 +157,7 @@ export class ParkedInvocations {
     return this.#rows.ids(({ kind }) => selects(kind.host));
   }
 
-  idsOfDestroyed(isDestroyed: IsDestroyed): Iterable<InvocationId> {
+  idsOfDestroyed(isDestroyed: IsScopeKeyDestroyed): Iterable<InvocationId> {
     return this.#rows.ids(({ ownerScope }) => isDestroyed(ownerScope));
   }
 

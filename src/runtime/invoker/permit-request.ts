@@ -1,5 +1,5 @@
 /** Parses a handler's calls of the built-in service for permits. */
-import { asComponent } from "#core/model/call-template";
+import { asLimitComponent } from "#core/model/call-template";
 import {
   findUnitProblem,
   LIMIT_COMPONENTS_MAX,
@@ -9,7 +9,7 @@ import {
 import { WAIT_MS_MAX } from "#core/model/flow-settings";
 import { LIMITS_SERVICE, type PermitRequest, type Units } from "#core/model/index";
 import { parseWholeMs } from "#core/model/rate-text";
-import { findValueProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/scope-name";
 import type { CallRequest } from "#core/service-protocol/index";
 
 /** The kind of call: one that waits for the response, a send, or a delayed send. */
@@ -75,7 +75,7 @@ function readAcquire(members: Members | undefined): PermitRequest | string {
   }
   // Only the first part is validated. Later parts often hold user data, and are hashed as in
   // `stet.limit`.
-  const nameProblem = findValueProblem(components[0] ?? "");
+  const nameProblem = findScopeNameProblem(components[0] ?? "");
   if (nameProblem !== undefined) return `the first part of "limit" is wrong: ${nameProblem}`;
   const units = readUnits("cost", cost);
   if (typeof units === "string") return units;
@@ -84,7 +84,7 @@ function readAcquire(members: Members | undefined): PermitRequest | string {
   if (asked?.ok === false) return `"priority" is wrong: ${asked.problem}`;
   const maxWaitMs = readMaxWait(maxWait);
   if (typeof maxWaitMs === "string") return maxWaitMs;
-  const path = components.map(asComponent).join("/");
+  const path = components.map(asLimitComponent).join("/");
   return { kind: "acquire", limit: path, cost: units, priority: asked?.value, maxWaitMs };
 }
 

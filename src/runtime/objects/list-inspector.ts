@@ -1,7 +1,7 @@
 /** The inspector with which a partition's leader computes its part of a list of objects. */
 import type { Clock } from "#base/clock";
 import { ServerError } from "#core/errors/index";
-import { UNREADABLE } from "#core/model/object-settings";
+import { UNREADABLE_INDEX_VALUE } from "#core/model/object-settings";
 import type { KeyValueEngine } from "#engine";
 import type { Inspector, PartitionHost } from "#runtime/partition/index";
 import { notLeader } from "#runtime/partition/inspection/leader-question";
@@ -81,7 +81,10 @@ function answer(page: Omit<SpaceAnswer, "state">, state: SpaceAnswer["state"]): 
   const found = page.found.slice(0, countFitting(page.found));
   const frontier = found.length < page.found.length ? found.at(-1)?.position : page.frontier;
   const shown = found.map((each) => {
-    return { ...each, values: each.values.map((value) => (value === UNREADABLE ? null : value)) };
+    return {
+      ...each,
+      values: each.values.map((value) => (value === UNREADABLE_INDEX_VALUE ? null : value)),
+    };
   });
   return { found: shown, frontier, state, unreadable: page.unreadable };
 }

@@ -2,7 +2,7 @@ import type { ListedObject, ObjectList } from "#core/api-types/object-lists";
 import { ServerError } from "#core/errors/index";
 import { scopePartitionKey, splitInstance } from "#core/model/index";
 import type { IndexField } from "#core/model/object-settings";
-import { findValueProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/scope-name";
 import type { PartitionInspection } from "#runtime/partition/index";
 import { askLeader } from "#runtime/partition/inspection/inspectors";
 import { ALL_SCOPES, NO_SCOPE } from "#runtime/partition-store/index-keys";
@@ -100,7 +100,7 @@ export class ObjectLists {
         spaces.map((space) => ({ partitionId, space })),
       );
     }
-    const problem = findValueProblem(range.scope);
+    const problem = findScopeNameProblem(range.scope);
     if (problem !== undefined)
       throw new ServerError("INVALID_ARGUMENT", `The scope is wrong: ${problem}`);
     this.#options.requireKey(range.scope);

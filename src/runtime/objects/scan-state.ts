@@ -1,6 +1,6 @@
 /** Answers a query by reading the state itself: under encryption, and while an index is built. */
 import { splitInstance } from "#core/model/index";
-import { fieldReader, stateNameOf, UNREADABLE } from "#core/model/object-settings";
+import { fieldReader, stateNameOf, UNREADABLE_INDEX_VALUE } from "#core/model/object-settings";
 import type { KeyValueReader } from "#engine";
 import { ALL_SCOPES, NO_SCOPE, positionOf } from "#runtime/partition-store/index-keys";
 import {
@@ -50,7 +50,7 @@ export async function scanState(
     if (found === undefined) return;
     const { instance, position, values } = found;
     const unknown = query.filters.find(
-      ({ source }) => values[query.sources.indexOf(source)] === UNREADABLE,
+      ({ source }) => values[query.sources.indexOf(source)] === UNREADABLE_INDEX_VALUE,
     );
     unreadable ??= unknown && { instance, source: unknown.source };
     if (matches(query, values) && isWithin(position, query.order)) all.push(found);

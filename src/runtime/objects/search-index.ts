@@ -1,5 +1,5 @@
 /** Answers a query from the stored index of one partition. */
-import { UNREADABLE } from "#core/model/object-settings";
+import { UNREADABLE_INDEX_VALUE } from "#core/model/object-settings";
 import type { CataloguedService } from "#core/state-machine/objects/catalogue";
 import type { KeyValueReader } from "#engine";
 import type { PartitionStore } from "#runtime/partition-store/index";
@@ -83,7 +83,7 @@ export async function findUnreadable(
   place: IndexPlace,
   query: SpaceQuery,
 ): Promise<SpaceAnswer["unreadable"]> {
-  const from = encodeValue(UNREADABLE);
+  const from = encodeValue(UNREADABLE_INDEX_VALUE);
   const first = { from, to: behind(from), count: 1, bytesLeft: WALKED_BYTES_MAX };
   for (const { source } of query.filters) {
     const [position] = (await readPositions(place, query, { source, ...first })).positions;

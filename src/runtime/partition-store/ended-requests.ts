@@ -1,5 +1,5 @@
 import type { InvocationId } from "#core/model/index";
-import { endsCodec, type StoredEnds } from "#core/records/reply-codec";
+import { endedRequestsCodec, type StoredEndedRequests } from "#core/records/reply-codec";
 import {
   type EndedRequest,
   type EndedRequestTable,
@@ -10,7 +10,11 @@ import { BY_NUMBER, encodedRows, prefixOf, type RowLayout, valuesOf } from "./ro
 import type { StoredTable, TableContext } from "./table-registry.ts";
 import type { UndoLog } from "./undo-log.ts";
 
-const ENDS: RowLayout<number, StoredEnds> = { table: "ends", ...BY_NUMBER, ...valuesOf(endsCodec) };
+const ENDS: RowLayout<number, StoredEndedRequests> = {
+  table: "ends",
+  ...BY_NUMBER,
+  ...valuesOf(endedRequestsCodec),
+};
 
 /** This many requests share a row, which makes each of them cheap to write. */
 const ROW_LENGTH = 32;
@@ -54,7 +58,7 @@ export class EndedRequests implements EndedRequestTable, StoredTable {
     }
   }
 
-  #loadRow(number: number, { timeMs, requests }: StoredEnds): void {
+  #loadRow(number: number, { timeMs, requests }: StoredEndedRequests): void {
     this.#rows.set(number, { timeMs, requests: [...requests] });
     if (this.#last === 0) this.#first = number;
     this.#last = number;

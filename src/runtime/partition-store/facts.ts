@@ -13,7 +13,7 @@ import {
   repeated,
   uint,
 } from "#base/wire-codec";
-import { added } from "#core/records/model-codec";
+import { addedField } from "#core/records/model-codec";
 import { ruleCodec, rulesCodec } from "#core/records/row-codec";
 import type { PartitionRule } from "#core/state-machine/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
@@ -57,8 +57,8 @@ export interface Facts extends StoredFormat {
 }
 
 const format = {
-  formatVersion: added(6, uint, FIRST_FORMAT_VERSION),
-  minReaderVersion: added(7, uint, FIRST_FORMAT_VERSION),
+  formatVersion: addedField(6, uint, FIRST_FORMAT_VERSION),
+  minReaderVersion: addedField(7, uint, FIRST_FORMAT_VERSION),
 };
 
 /** Reads only the format fields of the row, which every version understands. */

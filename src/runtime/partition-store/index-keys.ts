@@ -3,7 +3,7 @@
  * compare like the keys and can be sent as JSON.
  */
 import { splitInstance } from "#core/model/index";
-import { type IndexValue, UNREADABLE } from "#core/model/object-settings";
+import { type IndexValue, UNREADABLE_INDEX_VALUE } from "#core/model/object-settings";
 import { concat, TABLES, tablePrefix, uint64Key } from "./keys.ts";
 
 /**
@@ -29,7 +29,7 @@ const asBytes = (text: string): string => Buffer.from(text).toString("latin1");
  */
 export function encodeValue(value: IndexValue): string {
   if (value === null) return TAGS.null;
-  if (value === UNREADABLE) return UNREADABLE_VALUE;
+  if (value === UNREADABLE_INDEX_VALUE) return UNREADABLE_VALUE;
   if (typeof value === "boolean") return TAGS.boolean + (value ? "\x01" : "\0");
   if (typeof value === "string") return encodeStart(value) + END_OF_TEXT;
   const bytes = Buffer.allocUnsafe(8);

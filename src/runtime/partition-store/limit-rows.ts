@@ -2,22 +2,22 @@ import type { InvocationId } from "#core/model/index";
 import {
   blockCodec,
   claimsCodec,
-  homeTicketCodec,
+  coordinatorTicketCodec,
+  fairQueueNodeCodec,
   meterCodec,
   queuedTicketCodec,
-  turnNodeCodec,
 } from "#core/records/ticket-codec";
 import type { Meter } from "#core/state-machine/flow-control/home/meter";
-import { comingRows } from "#core/state-machine/flow-control/home/read-ahead";
-import { TurnIndex } from "#core/state-machine/flow-control/home/turn-index";
+import { upcomingRows } from "#core/state-machine/flow-control/home/read-ahead";
+import { FairQueueIndex } from "#core/state-machine/flow-control/home/turn-index";
 import type {
-  Block,
   CachedLimitRows,
-  HomeTicket,
+  CoordinatorTicket,
+  FairQueueNode,
+  LevelBlock,
   LimitTables,
   QueuedTicket,
   ResidentLimitRows,
-  TurnNode,
 } from "#core/state-machine/flow-control/limit-tables";
 import { type Claims, rootOf } from "#core/state-machine/flow-control/tickets";
 import type { InvocationRows } from "./invocation-rows.ts";
@@ -33,10 +33,10 @@ export const CLAIMS: RowLayout<InvocationId, Claims> = {
   ...BY_ID,
   ...valuesOf(claimsCodec),
 };
-export const TICKETS: RowLayout<string, HomeTicket> = {
+export const TICKETS: RowLayout<string, CoordinatorTicket> = {
   table: "ticket",
   ...BY_TEXT,
-  ...valuesOf(homeTicketCodec),
+  ...valuesOf(coordinatorTicketCodec),
 };
 export const QUEUED: RowLayout<string, QueuedTicket> = {
   table: "queuedTicket",
@@ -48,12 +48,12 @@ export const METERS: RowLayout<string, Meter> = {
   ...BY_TEXT,
   ...valuesOf(meterCodec),
 };
-export const NODES: RowLayout<string, TurnNode> = {
+export const NODES: RowLayout<string, FairQueueNode> = {
   table: "turnNode",
   ...BY_TEXT,
-  ...valuesOf(turnNodeCodec),
+  ...valuesOf(fairQueueNodeCodec),
 };
-export const BLOCKS: RowLayout<string, Block> = {
+export const BLOCKS: RowLayout<string, LevelBlock> = {
   table: "block",
   ...BY_TEXT,
   ...valuesOf(blockCodec),
@@ -112,13 +112,13 @@ class CachedRows<V extends object> implements CachedLimitRows<V> {
  * partition's invocations. Memory grows only with the number of keys.
  */
 export class LimitRows implements LimitTables {
-  readonly order = new TurnIndex();
+  readonly order = new FairQueueIndex();
   readonly claims: CachedRows<Claims>;
-  readonly tickets: CachedRows<HomeTicket>;
+  readonly tickets: CachedRows<CoordinatorTicket>;
   readonly queued: CachedRows<QueuedTicket>;
   readonly meters: CachedRows<Meter>;
-  readonly nodes: ResidentLimitRows<TurnNode>;
-  readonly blocks: ResidentLimitRows<Block>;
+  readonly nodes: ResidentLimitRows<FairQueueNode>;
+  readonly blocks: ResidentLimitRows<LevelBlock>;
   readonly #invocations: InvocationRows;
   readonly #isLocal: (id: InvocationId) => boolean;
 
@@ -148,7 +148,7 @@ export class LimitRows implements LimitTables {
    * blocks that it ended.
    */
   #readAhead(root: string): Load {
-    const { places, paths } = comingRows(this, root, GRANTS_AHEAD);
+    const { ticketNames: places, paths } = upcomingRows(this, root, GRANTS_AHEAD);
     return async () => {
       const { table } = this.queued;
       await Promise.all([table.loadMissing(places), this.meters.table.loadMissing(paths)]);

@@ -1,6 +1,11 @@
 import type { InvocationId } from "#core/model/index";
 import type { GroupedCalls } from "#core/state-machine/groups/group-row";
-import type { InboxItem, ObjectTables, PromiseStatus, QueuedItem } from "#core/state-machine/index";
+import type {
+  InboxItem,
+  ObjectTables,
+  PromiseStatus,
+  QueuedInboxItem,
+} from "#core/state-machine/index";
 import type { ObjectTimes } from "#core/state-machine/objects/catalogue";
 import type { CurrentFacts } from "./current-facts.ts";
 import {
@@ -134,7 +139,7 @@ export class ObjectRows implements ObjectTables {
     return this.#hasNoInbox(instance) ? EMPTY_INBOX : this.#inboxes.items(instance, countMax);
   }
 
-  inboxHead(instance: string): QueuedItem | undefined {
+  inboxHead(instance: string): QueuedInboxItem | undefined {
     return this.#hasNoInbox(instance) ? undefined : this.#inboxes.head(instance);
   }
 

@@ -21,9 +21,9 @@ import { streamChunkCodec } from "#core/records/stream-codec";
 import type {
   AuditSegment,
   DeliveredMessage,
-  Expiry,
   InboxItem,
   PromiseStatus,
+  RetentionExpiry,
   StoredEvent,
   Timer,
 } from "#core/state-machine/index";
@@ -481,9 +481,9 @@ export class PartitionTables {
 
   /** Returns at most `limit` expiries after `after` and up to `upToMs`, in order of time. */
   async expiries(
-    { after, upToMs }: { readonly after?: Expiry | undefined; readonly upToMs: number },
+    { after, upToMs }: { readonly after?: RetentionExpiry | undefined; readonly upToMs: number },
     limit: number,
-  ): Promise<readonly Expiry[]> {
+  ): Promise<readonly RetentionExpiry[]> {
     const prefix = tablePrefix(this.#partitionId, TABLES.expiry);
     const start = after === undefined ? prefix : keyAfter(timerKey(prefix, after));
     const range = { start, end: sequenceKey(prefix, upToMs + 1) };

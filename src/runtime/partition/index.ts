@@ -4,7 +4,7 @@
  * It has no HTTP code and does not contact deployments itself; it is given an invoker for that.
  */
 
-export { type PartitionState, type Wait, waitOf } from "#core/state-machine/index";
+export { type InvocationWait, type PartitionState, waitOf } from "#core/state-machine/index";
 export { Admission } from "./admission.ts";
 export { type AuditStore, openAuditStore } from "./audit-store.ts";
 export { type Caller, callerOf } from "./caller.ts";

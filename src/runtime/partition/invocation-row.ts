@@ -1,6 +1,6 @@
-import { originalStatusOf, stateOf } from "#core/journal/index";
+import { restateStatusOf, stateOf } from "#core/journal/index";
 import type { InvocationId, InvocationMetadata, InvocationStatus } from "#core/model/index";
-import { queueOf } from "#core/state-machine/index";
+import { queueKindOf } from "#core/state-machine/index";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import type { InvocationRow } from "./client.ts";
 
@@ -23,9 +23,9 @@ export function invocationRow(
   },
 ): InvocationRow {
   const { metadata } = status;
-  const visible = originalStatusOf(status, attempt);
+  const visible = restateStatusOf(status, attempt);
   const facts = visible === "pending" ? pendingFacts(status) : startedFacts(status);
-  const queue = queueOf(status);
+  const queue = queueKindOf(status);
   const isScheduledStart = metadata.executionTimeMs !== undefined;
   const ended = status.kind === "completed" ? status : undefined;
   return {

@@ -7,7 +7,7 @@ import {
   isWorkflowRun,
 } from "#core/model/index";
 import { forEachInvocation } from "#core/records/command-kinds";
-import { type Command, type LogRecord, standingOf } from "#core/state-machine/index";
+import { type Command, type LogRecord, streamProgressOf } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import { loadScheduled, namesSchedules } from "./scheduled-rows.ts";
 
@@ -76,7 +76,7 @@ function markMinted(command: Command, store: PartitionStore): void {
       if ("call" in entry && isMinted(entry.call)) store.invocations.markFresh(entry.call.calleeId);
     }
   } else if (command.kind === "ingest") {
-    for (const { request } of standingOf(store.producers, command)?.unseen ?? []) {
+    for (const { request } of streamProgressOf(store.producers, command)?.unseen ?? []) {
       if (isMinted(request)) store.invocations.markFresh(request.id);
     }
   } else if (command.kind === "deliver") {

@@ -5,7 +5,7 @@ import {
   type InvocationId,
   partitionKeyHigh32,
   partitionKeyLow32,
-  type ScheduleTrouble,
+  type ScheduleProblem,
 } from "#core/model/index";
 import { allows, NEWEST_FORMAT } from "#core/records/formats";
 import type { PartitionRule } from "#core/state-machine/index";
@@ -284,7 +284,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   /**
    * Returns the schedules that fail to make their calls, in the partitions that this node leads.
    */
-  scheduleTroubles(): readonly (readonly [name: string, trouble: ScheduleTrouble])[] {
+  scheduleTroubles(): readonly (readonly [name: string, trouble: ScheduleProblem])[] {
     const processors = [...this.#processors.values()];
     return processors.flatMap(({ leader }) => [...(leader?.scheduleTroubles ?? [])]);
   }

@@ -6,7 +6,7 @@
 import { type AttemptEvent, instanceOf, isExclusive } from "#core/model/index";
 import { stateNameOf } from "#core/model/object-settings";
 import type { Command, CommandOf, PartitionState } from "#core/state-machine/index";
-import type { TendStep } from "#core/state-machine/objects/catalogue";
+import type { CatalogueStep } from "#core/state-machine/objects/catalogue";
 import type { PartitionStore } from "#runtime/partition-store/index";
 
 /**
@@ -32,7 +32,7 @@ export async function readAhead(
  * @param together number of objects that are read concurrently; each takes up to two scans
  */
 export async function readTended(
-  step: TendStep,
+  step: CatalogueStep,
   store: PartitionStore,
   together = Number.POSITIVE_INFINITY,
 ): Promise<void> {

@@ -1,11 +1,11 @@
 /** Loads the rows that schedule commands read, concurrently instead of one by one during apply. */
 import {
-  callOf,
   type InvocationId,
   instanceOf,
   isExclusive,
   isFirstCall,
   SCHEDULE_RESULT,
+  scheduledCallOf,
 } from "#core/model/index";
 import { type Command, type OutboxMessage, receiverOf } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
@@ -56,7 +56,9 @@ export async function loadScheduled(
     const status = store.schedules.get(scheduleId);
     if (status === undefined || callee === undefined) return [];
     return firings.flatMap((firing) => {
-      return isFirstCall(status, callee, firing) ? [] : callOf(status.definition, callee, firing);
+      return isFirstCall(status, callee, firing)
+        ? []
+        : scheduledCallOf(status.definition, callee, firing);
     });
   });
   const local = calls.filter(({ id }) => store.isLocal(id));

@@ -1,7 +1,7 @@
 /** Describes in words how new code diverges from the recorded steps of a call. */
 
 import type { ReplayedStep, ReplayProblem } from "#core/api-types/replay-check";
-import { describeEntry, traitsOf } from "#core/journal/index";
+import { describeEntry, traitsOfCommand } from "#core/journal/index";
 import type { InvocationId, JournalEntry } from "#core/model/index";
 import { type RecordedCall, stepsOf } from "./recorded-call.ts";
 import type { Difference } from "./verdict.ts";
@@ -27,7 +27,10 @@ export function describeProblem(
     return { sort: problem, details: { problem, step } };
   }
   const recorded = stepOf(id, entry);
-  const attempted = taken && { kind: traitsOf(taken.type)?.kind ?? "other", name: taken.name };
+  const attempted = taken && {
+    kind: traitsOfCommand(taken.type)?.kind ?? "other",
+    name: taken.name,
+  };
   // If the steps are of different kinds, the SDKs' message swaps the recorded and the attempted
   // step.
   const isOtherKind = attempted !== undefined && attempted.kind !== recorded.kind && !hasThrown;

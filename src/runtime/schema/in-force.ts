@@ -1,10 +1,14 @@
 /** Describes in words what a service's metadata does, including the changes that operators made. */
 import { formatDuration } from "#base/duration";
-import type { InForce } from "#core/api-types/registry";
+import type { MetadataEffect } from "#core/api-types/registry";
 import type { ScopeRule } from "#core/model/calling-handler";
-import { componentOfName, readShortForm, type UnitsTemplate } from "#core/model/flow-metadata";
+import {
+  componentOfName,
+  readConcurrencyAndRates,
+  type UnitsTemplate,
+} from "#core/model/flow-metadata";
 import type { HandlerGroup } from "#core/model/group-metadata";
-import { CALLS, readFlowSettings } from "#core/model/index";
+import { CALLS_UNIT, readFlowSettings } from "#core/model/index";
 import {
   type LimitRules,
   listSome,
@@ -41,7 +45,7 @@ const SINGLETONS = {
 export function describeInForce(
   service: StoredService,
   rules: LimitRules | undefined,
-): readonly InForce[] {
+): readonly MetadataEffect[] {
   const own = service.handlers.map((handler) => describeFlow(service, handler, rules));
   const shared = (own[0] ?? []).filter((text) => own.every((texts) => texts.includes(text)));
   const [ofService = [], ...ofHandlers] = describeShortForms(service, rules);
@@ -98,7 +102,7 @@ export function describeScope(rule: ScopeRule | undefined): readonly string[] {
  */
 function describeShortForms(service: StoredService, rules: LimitRules | undefined) {
   return flowPlacesOf(service).map((place, at): readonly string[] => {
-    const short = readShortForm(place);
+    const short = readConcurrencyAndRates(place);
     if (short === undefined) return [];
     const path = (at === 0 ? [service.name] : [service.name, place.name]).map(componentOfName);
     const pattern = path.join("/");
@@ -111,7 +115,7 @@ function describeShortForms(service: StoredService, rules: LimitRules | undefine
     return present(
       concurrency !== undefined && `at most ${counted(concurrency, "call")} at a time`,
       ...readFlowSettings({ rates }).rates.map(({ count, unit, periodMs }) => {
-        const amount = unit === CALLS ? counted(count, "start") : `${count} ${unit}`;
+        const amount = unit === CALLS_UNIT ? counted(count, "start") : `${count} ${unit}`;
         return `at most ${amount} in ${inWords(periodMs)}`;
       }),
     );

@@ -4,7 +4,7 @@
  */
 import { formatDuration } from "#base/duration";
 import { ServerError } from "#core/errors/index";
-import { LASTING_SETTINGS } from "#core/model/object-settings";
+import { PERSISTENT_SETTINGS } from "#core/model/object-settings";
 import { latestOf, releasedOf } from "./latest-services.ts";
 import { objectSettingsOf } from "./object-settings.ts";
 import type { SchemaDocument, StoredService } from "./schema-document.ts";
@@ -61,9 +61,9 @@ function withSettingsOf(old: StoredService, service: StoredService): StoredServi
 }
 
 function withSettings(service: StoredService, wanted: StoredService["options"]): StoredService {
-  if (LASTING_SETTINGS.every((name) => service.options[name] === wanted[name])) return service;
-  const names = LASTING_SETTINGS.filter((name) => wanted[name] !== undefined);
-  const { options, operatorOptions = [] } = withoutSettings(service, LASTING_SETTINGS);
+  if (PERSISTENT_SETTINGS.every((name) => service.options[name] === wanted[name])) return service;
+  const names = PERSISTENT_SETTINGS.filter((name) => wanted[name] !== undefined);
+  const { options, operatorOptions = [] } = withoutSettings(service, PERSISTENT_SETTINGS);
   return {
     ...service,
     options: { ...options, ...Object.fromEntries(names.map((name) => [name, wanted[name]])) },

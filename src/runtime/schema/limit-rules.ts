@@ -1,7 +1,7 @@
 /** Finds the rules that may apply to a handler's limit, judging by its template alone. */
 import { fitsPattern } from "#base/fits-pattern";
 import type { Template } from "#core/model/call-template";
-import { CALLS, type FlowLimits, readFlowSettings } from "#core/model/index";
+import { CALLS_UNIT, type FlowLimits, readFlowSettings } from "#core/model/index";
 import { printBudget, printRate } from "#core/model/rate-text";
 import type { Rule } from "./rule-book.ts";
 import type { StoredService } from "./schema-document.ts";
@@ -97,7 +97,7 @@ function amountsOf(flow: FlowLimits | undefined): KnownRule["amounts"] {
   return [
     ...rates.map((rate) => ({ unit: rate.unit, text: `rate ${printRate(rate)}` })),
     ...budgets.map((budget) => ({ unit: budget.unit, text: `budget ${printBudget(budget)}` })),
-  ].filter(({ unit }) => unit !== CALLS);
+  ].filter(({ unit }) => unit !== CALLS_UNIT);
 }
 
 /** Converts one component of a limit to a glob, with `*` for each field. */

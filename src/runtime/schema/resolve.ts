@@ -3,8 +3,8 @@ import {
   type ManifestOptions,
   type ManifestOutput,
   mapSettings,
+  type PartialServiceOptions,
   type ServiceOptions,
-  type SetOptions,
 } from "#core/model/index";
 import { limited, type SchemaDefaults } from "./defaults.ts";
 import type { StoredDeployment, StoredHandler, StoredService } from "./schema-document.ts";
@@ -74,7 +74,7 @@ interface MergeOptions {
 /** Merges layers of options, the most specific first. */
 function merge(layers: readonly ManifestOptions[], options: MergeOptions): HandlerOptions {
   const { defaults, isRequestResponse } = options;
-  const fallbacks: SetOptions = defaults;
+  const fallbacks: PartialServiceOptions = defaults;
   function first<K extends keyof ManifestOptions>(name: K): ManifestOptions[K] {
     return layers.find((layer) => layer[name] !== undefined)?.[name];
   }

@@ -8,9 +8,9 @@ import {
   type FlowChanges,
   FlowSettingError,
   type FlowSettings,
-  type SetLimits,
+  type PartialRuleLimits,
 } from "#core/model/index";
-import { findValueProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/scope-name";
 
 export const RULE_BOOK_DOCUMENT_NAME = "schema/rules";
 export const RULE_BOOK_BYTES_MAX = 8 * 1024 * 1024;
@@ -27,7 +27,7 @@ const COMPONENTS_MAX = 3;
 const FORMAT_VERSION = 1;
 
 /** A flow-control rule: how many invocations of a scope or limit key may run, and when. */
-export interface Rule extends Partial<SetLimits> {
+export interface Rule extends Partial<PartialRuleLimits> {
   /** The pattern `scope`, `scope/l1` or `scope/l1/l2`, in which each part is a literal or `*`. */
   readonly pattern: string;
   /**
@@ -98,7 +98,7 @@ export function findPatternProblem(pattern: string): string | undefined {
   const components = pattern.split("/");
   if (components.length > COMPONENTS_MAX) return `too many path components (max ${COMPONENTS_MAX})`;
   for (const component of components) {
-    const problem = component === "*" ? undefined : findValueProblem(component);
+    const problem = component === "*" ? undefined : findScopeNameProblem(component);
     if (problem !== undefined) return `invalid component: ${problem}`;
   }
   return undefined;

@@ -10,7 +10,7 @@ import {
   ulidFromParts,
 } from "#core/model/index";
 import { OBJECT_METADATA, type ObjectSettingName } from "#core/model/object-settings";
-import { allows, type Feature } from "#core/records/formats";
+import { allows, type FormatFeature } from "#core/records/formats";
 import type { SecretKeeper } from "#platform/documents/secret-keeper";
 import { VersionedDocument } from "#platform/documents/versioned-document";
 import type { SchemaDefaults } from "./defaults.ts";
@@ -331,12 +331,12 @@ export class SchemaRegistry {
     if (!this.#allowsConfined()) refuseEarlyConfinement(services);
   }
 
-  #require(feature: Feature, what: string): void {
+  #require(feature: FormatFeature, what: string): void {
     if (this.#allows(feature)) return;
     throw new ServerError("UPGRADE_UNFINISHED", `${what} after "stet cluster finish-upgrade"`);
   }
 
-  #allows(feature: Feature): boolean {
+  #allows(feature: FormatFeature): boolean {
     const { format } = this.#options;
     return format === undefined || allows(format(), feature);
   }

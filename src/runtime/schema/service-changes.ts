@@ -1,5 +1,5 @@
 import { ServerError } from "#core/errors/index";
-import type { SetOptions } from "#core/model/index";
+import type { PartialServiceOptions } from "#core/model/index";
 import { withoutSettings } from "./lasting-settings.ts";
 import { candidatesOf, latestOf, newestOf, type ServiceRevision } from "./latest-services.ts";
 import {
@@ -11,7 +11,7 @@ import {
 import { findFlowProblems } from "./service-flow.ts";
 
 /** The options of a service that an operator may set. An undefined option is left unchanged. */
-export type ServiceModification = SetOptions;
+export type ServiceModification = PartialServiceOptions;
 
 /**
  * Sets options on the latest revision of a service, and on its revision in a running release. The

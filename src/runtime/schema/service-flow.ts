@@ -5,12 +5,12 @@ import {
   compileFlow,
   componentOfName,
   FLOW_METADATA,
+  type FlowDeclaration,
   type FlowMetadataName,
-  type FlowPlace,
   flowTextsOf,
   type HandlerFlow,
   POLICY_FIELDS,
-  readShortForm,
+  readConcurrencyAndRates,
 } from "#core/model/flow-metadata";
 import { ANY_CONCURRENCY, readFlowSettings } from "#core/model/index";
 import { OBJECT_METADATA } from "#core/model/object-settings";
@@ -32,7 +32,7 @@ export function handlerFlowOf(
 }
 
 /** Returns the flow control declarations of the service, followed by those of each handler. */
-export function flowPlacesOf(service: StoredService): readonly FlowPlace[] {
+export function flowPlacesOf(service: StoredService): readonly FlowDeclaration[] {
   return [placeOf(service), ...service.handlers.map((handler) => placeOfHandler(service, handler))];
 }
 
@@ -40,7 +40,7 @@ export function flowPlacesOf(service: StoredService): readonly FlowPlace[] {
  * Returns the service's own declaration. An operator's value overrides the metadata, and an empty
  * value removes the setting.
  */
-function placeOf({ name, metadata, options }: StoredService): FlowPlace {
+function placeOf({ name, metadata, options }: StoredService): FlowDeclaration {
   const texts = declaredTexts(metadata, options);
   for (const field of FLOW_METADATA) {
     if (options[field] !== undefined) texts[field] = options[field] || undefined;
@@ -67,7 +67,7 @@ function declaredTexts(metadata: StoredHandler["metadata"], options: StoredServi
 function placeOfHandler(
   { options }: StoredService,
   { name, metadata, type }: StoredHandler,
-): FlowPlace {
+): FlowDeclaration {
   const isReplaced = (field: FlowMetadataName) =>
     field === "concurrency" || field === "rate"
       ? options[field] === ""
@@ -87,7 +87,7 @@ export function impliedRules(services: readonly StoredService[]): LimitRule[] {
     const general = placeOf(service);
     const own = service.handlers.map((handler) => placeOfHandler(service, handler));
     return [general, ...own].flatMap((place) => {
-      const short = readShortForm(place);
+      const short = readConcurrencyAndRates(place);
       if (short === undefined) return [];
       const names = place === general ? [service.name] : [service.name, place.name];
       const pattern = names.map(componentOfName).join("/");

@@ -7,7 +7,7 @@
  * permits with that word in its description.
  */
 import type { HandlerFlow } from "#core/model/flow-metadata";
-import { findValueProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/scope-name";
 import { suggestKey } from "#platform/config/suggestion";
 import {
   globOf,
@@ -138,7 +138,7 @@ function unitsOf({ cost, used }: Use): readonly string[] {
  * and no scope or limit key can.
  */
 function checkPattern(rule: KnownRule): UnmatchedLimit | undefined {
-  const text = rule.parts.find((part) => part !== "*" && findValueProblem(part));
+  const text = rule.parts.find((part) => part !== "*" && findScopeNameProblem(part));
   if (text === undefined) return undefined;
   return {
     text:

@@ -1,5 +1,5 @@
 /** Finds metadata that an earlier version stored, and that takes effect with `finish-upgrade`. */
-import type { InForce } from "#core/api-types/registry";
+import type { MetadataEffect } from "#core/api-types/registry";
 import type { UpgradedService } from "#core/api-types/server";
 import { withoutInput } from "#core/model/flow-metadata";
 import { allows } from "#core/records/formats";
@@ -21,7 +21,7 @@ export function findUpgradeEffects(snapshot: SchemaSnapshot, format: number): Up
 }
 
 /** Before format 5, no `stet.*` metadata has any effect. */
-function effectsOf(service: StoredService, format: number): readonly InForce[] {
+function effectsOf(service: StoredService, format: number): readonly MetadataEffect[] {
   if (!allows(format, "flow-control")) return describeInForce(service, undefined);
   const rule = declaredScopeRule(service);
   // If `stet.scope` contains "confined", format 5 ignores its other words too.
@@ -32,7 +32,7 @@ function effectsOf(service: StoredService, format: number): readonly InForce[] {
   ];
 }
 
-function describeLimitedExpiry(service: StoredService): readonly InForce[] {
+function describeLimitedExpiry(service: StoredService): readonly MetadataEffect[] {
   const handler = service.handlers.find(({ name }) => name === objectSettingsOf(service).handler);
   const flow = handler && handlerFlowOf(service, handler);
   const limit = flow && withoutInput(flow).limit;

@@ -5,7 +5,7 @@ import { layOutJson, splitObject } from "#base/json-text";
 import { utf8Length } from "#base/utf8";
 import type { CallingHandler, ScopeRule } from "#core/model/calling-handler";
 import {
-  findValueProblem,
+  findScopeNameProblem,
   formatAwakeableId,
   LINKS_SERVICE,
   parseAwakeableId,
@@ -160,7 +160,7 @@ function readTarget(action: LinkAction, members: Members): LinkTarget | string {
   }
   if (typeof workflow !== "string" || typeof key !== "string") return problem;
   if (scope !== undefined && typeof scope !== "string") return '"scope" must be a text';
-  const ofScope = scope === undefined ? undefined : findValueProblem(scope);
+  const ofScope = scope === undefined ? undefined : findScopeNameProblem(scope);
   if (ofScope !== undefined) return `"scope" is wrong: ${ofScope}`;
   if (action === "result") return { workflow, key, scope };
   return typeof promise === "string" && promise !== ""

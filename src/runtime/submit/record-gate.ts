@@ -8,7 +8,7 @@ import {
   type InvocationId,
   type InvocationRequest,
   RECORD_ORDER,
-  type RecordPosition,
+  type SourceRecordPosition,
 } from "#core/model/index";
 import {
   changeGroup,
@@ -106,7 +106,11 @@ export class RecordGate {
    *
    * @param source the name of the sequence within which the offsets increase
    */
-  admit(request: InvocationRequest, source: string, offset: number): RecordPosition | undefined {
+  admit(
+    request: InvocationRequest,
+    source: string,
+    offset: number,
+  ): SourceRecordPosition | undefined {
     const group = dueGroupOf(request);
     const isOrdered = group?.mode !== "refuse";
     // The calls of one key share a partition with their group, and so keep their order.
@@ -175,7 +179,7 @@ export class RecordGate {
 
 export function withPosition(
   request: InvocationRequest,
-  position: RecordPosition | undefined,
+  position: SourceRecordPosition | undefined,
 ): InvocationRequest {
   return position === undefined ? request : changeGroup(request, { position });
 }

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
-import type { AuditPlace, AuditRow } from "#core/api-types/audit";
+import type { AuditPosition, AuditRow } from "#core/api-types/audit";
 
 /** A position in the audit log that an earlier verification saw. */
-export interface KnownPlace extends AuditPlace {
+export interface KnownPlace extends AuditPosition {
   /**
    * The time of the last restore in the log at that verification. Only a later restore can have
    * undone the position.
@@ -29,8 +29,8 @@ const RESTORE = ',"operation":"restore_cluster",';
  * covers the rest of its text, which includes the hash of the previous entry.
  */
 export class ChainCheck {
-  #first: AuditPlace | undefined;
-  #last: AuditPlace | undefined;
+  #first: AuditPosition | undefined;
+  #last: AuditPosition | undefined;
   #count = 0;
   readonly #known: KnownPlace | undefined;
   #fault: AuditFault | undefined;
@@ -47,11 +47,11 @@ export class ChainCheck {
   }
 
   /** The position before the first entry, as that entry states it in `number` and `previous`. */
-  get start(): AuditPlace | undefined {
+  get start(): AuditPosition | undefined {
     return this.#first;
   }
 
-  get last(): AuditPlace | undefined {
+  get last(): AuditPosition | undefined {
     return this.#last;
   }
 

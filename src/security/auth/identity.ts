@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import type { Secret } from "#base/secret";
 import type { Role } from "#core/model/role-names";
 import type { ConnectionFacts } from "#platform/listener/connection-facts";
-import type { Grant } from "#security/permissions/grants";
+import type { RestrictedRole } from "#security/permissions/grants";
 import type { TokenRestrictions } from "#security/permissions/limits";
 import type { Rate } from "#security/permissions/rate";
 
@@ -33,7 +33,7 @@ export interface Identity {
    * Additional roles, each with its own restrictions. The authorizer derives `roles` and `limits`
    * from them for each request.
    */
-  readonly grants?: readonly Grant[] | undefined;
+  readonly grants?: readonly RestrictedRole[] | undefined;
   /** The token's request rate, which replaces the port's default rate. */
   readonly rate?: Rate | undefined;
   /** The header text that was accepted as proof. It never reaches handlers or journals. */

@@ -7,7 +7,7 @@ import type { Membership, NodeCalls } from "#cluster";
 import type { DestructionReport, KeyReport } from "#core/api-types/operators";
 import type { Conditions } from "#core/conditions/condition-table";
 import { ServerError } from "#core/errors/index";
-import { findValueProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/scope-name";
 import { allows } from "#core/records/formats";
 import { type DocumentCopies, requireFollowed } from "#platform/documents/document-copies";
 import { SCHEMA_DOCUMENT_NAME } from "#platform/documents/document-table";
@@ -445,7 +445,7 @@ function active({ book }: Stored): KeyBook {
 }
 
 function checked(scope: string): string {
-  const problem = findValueProblem(scope);
+  const problem = findScopeNameProblem(scope);
   if (problem === undefined) return scope;
   throw new ServerError("INVALID_ARGUMENT", `"${scope}" is no scope: ${problem}`);
 }

@@ -18,7 +18,7 @@ import {
   markEncrypted,
   splitDueTime,
   unpackParts,
-  withMember,
+  withDueMember,
 } from "#core/model/index";
 import { KEY_NUMBER_BYTES, type KeyRing } from "./key-ring.ts";
 import { lostKey, unknownKeys, unreadable } from "./problems.ts";
@@ -137,7 +137,7 @@ export class Encryptor {
     const noted = isNoted ? splitDueTime(bytes) : undefined;
     const encrypted = noted?.encrypted ?? bytes;
     const plain = this.#tryToDecrypt(encrypted, wanted);
-    if (plain !== undefined) return noted === undefined ? plain : withMember(plain, noted);
+    if (plain !== undefined) return noted === undefined ? plain : withDueMember(plain, noted);
     if (this.#isAllEncrypted || this.#scopeOf(encrypted) !== undefined) throw unreadable();
     return bytes;
   }

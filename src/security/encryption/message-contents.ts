@@ -3,7 +3,7 @@ import { POOLED_BYTES_MAX, pooledBytes } from "#base/brief-bytes";
 import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
 import {
-  contentPlacesOf,
+  contentTagsOf,
   type Failure,
   failureSize,
   type Header,
@@ -39,7 +39,7 @@ export function changeContents(
   body: Uint8Array,
   change: ContentChange,
 ): ChangedMessage {
-  const places = contentPlacesOf(type);
+  const places = contentTagsOf(type);
   if (places === undefined) return { body, value: undefined, failure: undefined };
   const reader = new ByteReader(body);
   writer.cutTo(0);

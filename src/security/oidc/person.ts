@@ -1,9 +1,9 @@
 import { ServerError } from "#core/errors/index";
-import { allRoles, matchRights, type Rights } from "#security/permissions/grants";
+import { type AccessRights, allRoles, matchRights } from "#security/permissions/grants";
 import { type Claims, describeClaim, quote, valuesOf } from "./claims.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
 
-export interface Person extends Rights {
+export interface Person extends AccessRights {
   readonly name: string;
 }
 

@@ -3,18 +3,18 @@
 import { fitsPattern } from "#base/fits-pattern";
 import type { Operation } from "#base/operation";
 import {
-  type Grant,
-  LIMIT_KINDS,
-  type LimitedRule,
-  PLACEHOLDER,
-  type Rights,
+  type AccessRights,
+  PATTERN_PLACEHOLDER,
+  RESTRICTION_KINDS,
+  type RestrictedRole,
+  type RestrictedRoleRule,
   type Role,
   type RoleRules,
 } from "#core/model/role-names";
 import { describeLimits, type TokenRestrictions, uniteLimits } from "./limits.ts";
 import { mayUse, seesEverything, seesPayloads } from "./roles.ts";
 
-export type { Grant, Rights };
+export type { AccessRights, RestrictedRole };
 
 const PART_LENGTH_MAX = 200;
 
@@ -22,9 +22,9 @@ const PART_LENGTH_MAX = 200;
  * Returns the rights that the rules give to these names. The pattern `*` matches even if there are
  * no names.
  */
-export function matchRights(rules: RoleRules, names: readonly string[]): Rights {
+export function matchRights(rules: RoleRules, names: readonly string[]): AccessRights {
   const roles = new Set<Role>();
-  const grants = new Map<string, Grant>();
+  const grants = new Map<string, RestrictedRole>();
   for (const [pattern, rule] of Object.entries(rules)) {
     const fitting = names.filter((name) => fitsPattern(pattern, name));
     for (const name of pattern === "*" ? ["", ...fitting] : fitting) {
@@ -59,15 +59,18 @@ function partsOf(pattern: string, name: string): readonly string[] {
  * Fills the placeholders of a rule. Returns undefined if a part would widen a pattern, because it
  * contains `*` or is empty, as in `{1}*`.
  */
-function grantOf({ role, ...patterns }: LimitedRule, parts: readonly string[]): Grant | undefined {
+function grantOf(
+  { role, ...patterns }: RestrictedRoleRule,
+  parts: readonly string[],
+): RestrictedRole | undefined {
   let isText = true;
   const fill = (pattern: string) =>
-    pattern.replace(PLACEHOLDER, (_, number: string) => {
+    pattern.replace(PATTERN_PLACEHOLDER, (_, number: string) => {
       const part = parts[Number(number) - 1] ?? "";
       isText &&= part !== "" && !part.includes("*") && part.length <= PART_LENGTH_MAX;
       return part;
     });
-  const kinds = Object.values(LIMIT_KINDS).filter((kind) => patterns[kind] !== undefined);
+  const kinds = Object.values(RESTRICTION_KINDS).filter((kind) => patterns[kind] !== undefined);
   const limits = Object.fromEntries(kinds.map((kind) => [kind, patterns[kind]?.map(fill)]));
   return isText ? { role, limits } : undefined;
 }
@@ -77,7 +80,7 @@ function grantOf({ role, ...patterns }: LimitedRule, parts: readonly string[]): 
  * it, there are no limits. Otherwise the limits are the union of all grants that allow it.
  */
 export function rightsFor(
-  rights: Rights,
+  rights: AccessRights,
   operation: Operation,
 ): { readonly roles: readonly Role[]; readonly limits: TokenRestrictions | undefined } {
   const { roles, grants = [] } = rights;
@@ -96,11 +99,11 @@ function rankOf(role: Role): number {
 /**
  * Returns all roles, with or without limits. Use it for display only, never to authorize a request.
  */
-export function allRoles({ roles, grants = [] }: Rights): readonly Role[] {
+export function allRoles({ roles, grants = [] }: AccessRights): readonly Role[] {
   return [...new Set([...roles, ...grants.map(({ role }) => role)])];
 }
 
 /** Formats each role for display, such as `operator (scope shop)`. */
-export function describeRights({ roles, grants = [] }: Rights): readonly string[] {
+export function describeRights({ roles, grants = [] }: AccessRights): readonly string[] {
   return [...roles, ...grants.map(({ role, limits }) => `${role} (${describeLimits(limits)})`)];
 }

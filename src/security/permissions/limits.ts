@@ -1,5 +1,9 @@
 import { fitsPattern } from "#base/fits-pattern";
-import { LIMIT_KINDS, type Patterns, type TokenRestrictions } from "#core/model/role-names";
+import {
+  type AccessPatterns,
+  RESTRICTION_KINDS,
+  type TokenRestrictions,
+} from "#core/model/role-names";
 
 export type { TokenRestrictions };
 
@@ -50,8 +54,8 @@ export function describeListRefusal(limits: TokenRestrictions): string {
 }
 
 /** Returns limits that allow exactly what at least one of the given limits allows. */
-export function uniteLimits(all: readonly Patterns[]): TokenRestrictions {
-  const unite = (kind: keyof Patterns) =>
+export function uniteLimits(all: readonly AccessPatterns[]): TokenRestrictions {
+  const unite = (kind: keyof AccessPatterns) =>
     all.some((each) => each[kind] === undefined)
       ? undefined
       : [...new Set(all.flatMap((each) => each[kind] ?? []))];
@@ -93,7 +97,7 @@ export function keysWithin(
  * Returns the alternatives of the limits. A target is within the limits if it matches any
  * alternative.
  */
-export function alternativesOf(limits: TokenRestrictions | undefined): readonly Patterns[] {
+export function alternativesOf(limits: TokenRestrictions | undefined): readonly AccessPatterns[] {
   return limits?.anyOf ?? [limits ?? {}];
 }
 
@@ -109,7 +113,7 @@ export function describeRefusal(limits: TokenRestrictions): string {
 /** Formats limits as users write them, such as `service Shop*, scope eu`. */
 export function describeLimits(limits: TokenRestrictions | undefined): string {
   if (limits?.anyOf !== undefined) return limits.anyOf.map(describeLimits).join("; or ");
-  const kinds = Object.entries(LIMIT_KINDS);
+  const kinds = Object.entries(RESTRICTION_KINDS);
   return kinds
     .flatMap(([word, kind]) =>
       (limits?.[kind] ?? []).map((pattern) => `${word} ${pattern || '""'}`),

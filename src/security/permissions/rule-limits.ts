@@ -4,7 +4,7 @@
  * The first component of a rule or level names either a scope, or a limit that the calls of all
  * tenants share. If a name is both, the token for that scope must see neither.
  */
-import type { Patterns } from "#core/model/role-names";
+import type { AccessPatterns } from "#core/model/role-names";
 import { alternativesOf, fitsAll, isWithin, type TokenRestrictions } from "./limits.ts";
 
 /** Whether calls from outside a scope may count against a limit with its name. */
@@ -44,7 +44,7 @@ export function seesRule(
   });
 }
 
-function ownsRoot({ scopes }: Patterns, root: string, isShared: IsShared): boolean {
+function ownsRoot({ scopes }: AccessPatterns, root: string, isShared: IsShared): boolean {
   if (fitsAll(scopes)) return true;
   return root !== "*" && isWithin({ scopes }, { service: "", scope: root }) && !isShared(root);
 }

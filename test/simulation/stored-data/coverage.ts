@@ -17,7 +17,7 @@ import type {
   PinChange,
   Timer,
 } from "#core/state-machine/index";
-import type { TendStep } from "#core/state-machine/objects/catalogue";
+import type { CatalogueStep } from "#core/state-machine/objects/catalogue";
 import type { TestPartition } from "#fixtures/partition";
 import { TABLES } from "#runtime/partition-store/keys";
 import { findLimitFields, LIMIT_FIELDS } from "./limit-coverage.ts";
@@ -133,7 +133,7 @@ const STREAM_CALLS: Every<StreamCall["kind"]> = {
   commit: true,
   abandon: true,
 };
-const TEND_STEPS: Every<TendStep["kind"]> = { "follow-rules": true, pass: true, expire: true };
+const TEND_STEPS: Every<CatalogueStep["kind"]> = { "follow-rules": true, pass: true, expire: true };
 const PIN_CHANGES: Every<PinChange["kind"]> = { keep: true, unpin: true, move: true };
 const RULES: Every<PartitionRule["kind"]> = {
   limit: true,

@@ -1,6 +1,11 @@
 /** The chapter of the story in which calls are debounced, batched and kept from overlapping. */
 import type { FlowTexts } from "#core/model/flow-metadata";
-import { type CallFlow, type CallGroup, type InvocationId, NO_OPTIONS } from "#core/model/index";
+import {
+  type CallFlow,
+  type CallGroup,
+  type InvocationId,
+  NO_GROUP_OPTIONS,
+} from "#core/model/index";
 import { changeGroup } from "#core/state-machine/groups/member";
 import { groupedCall } from "#fixtures/grouped-calls";
 import { effectsOf, type TestPartition } from "#fixtures/partition";
@@ -56,7 +61,7 @@ export async function groups(partition: TestPartition): Promise<void> {
     kind: "join-group",
     targetId: local("host"),
     service: "Service",
-    group: { ...NO_OPTIONS, id: local("host"), mode: "join", items: undefined, parts: [] },
+    group: { ...NO_GROUP_OPTIONS, id: local("host"), mode: "join", items: undefined, parts: [] },
     member: { id: remote("guest"), ticket: 1 },
   } as const;
   await partition.apply({ kind: "deliver", producer: 40, items: [{ sequence: 1, message }] });

@@ -4,12 +4,12 @@
  */
 import type {
   CallGroup,
+  GroupMembership,
   GroupPolicy,
-  GroupSeat,
   PermitRequest,
-  RecordPosition,
+  SourceRecordPosition,
 } from "#core/model/index";
-import type { Block } from "#core/state-machine/flow-control/limit-tables";
+import type { LevelBlock } from "#core/state-machine/flow-control/limit-tables";
 import type {
   Claims,
   HeldTicket,
@@ -18,8 +18,8 @@ import type {
   TicketMessageOf,
 } from "#core/state-machine/flow-control/tickets";
 import type { WaitRule } from "#core/state-machine/flow-control/wait-rule";
-import type { Joining, SourceOrder } from "#core/state-machine/groups/group-row";
-import type { Command, CommandOf, Member } from "#core/state-machine/index";
+import type { GroupJoinRequest, SourceOrder } from "#core/state-machine/groups/group-row";
+import type { Command, CommandOf, GroupMember } from "#core/state-machine/index";
 import type { TestPartition } from "#fixtures/partition";
 import { GROUPS } from "#runtime/partition-store/group-rows";
 import { BLOCKS, CLAIMS } from "#runtime/partition-store/limit-rows";
@@ -80,7 +80,7 @@ const NAMES = {
     lostLeases: true,
     isInterrupted: true,
   } satisfies Every<Exclude<Sparse<Claims>, "wanted">>,
-  block: { unit: true, untilMs: true, tag: true, needs: true } satisfies Every<Sparse<Block>>,
+  block: { unit: true, untilMs: true, tag: true, needs: true } satisfies Every<Sparse<LevelBlock>>,
   receipt: { isBehind: true, lacks: true } satisfies Every<Sparse<TicketMessageOf<"queue-ticket">>>,
   acquire: { cost: true, priority: true, maxWaitMs: true } satisfies Every<
     Sparse<Extract<PermitRequest, { kind: "acquire" }>>
@@ -94,17 +94,19 @@ const NAMES = {
     isRefused: true,
   } satisfies Every<Exclude<Sparse<CallGroup>, keyof GroupPolicy | "items" | "parts" | "position">>,
   source: { last: true, held: true } satisfies Every<Sparse<SourceOrder>>,
-  position: { previous: true } satisfies Every<Sparse<RecordPosition>>,
-  joining: { handler: true, isRepeat: true, heldAtMs: true } satisfies Every<Sparse<Joining>>,
+  position: { previous: true } satisfies Every<Sparse<SourceRecordPosition>>,
+  joining: { handler: true, isRepeat: true, heldAtMs: true } satisfies Every<
+    Sparse<GroupJoinRequest>
+  >,
   flow: { refusable: true },
-  seat: { isCounted: true, replacedAtMs: true } satisfies Every<Sparse<GroupSeat>>,
+  seat: { isCounted: true, replacedAtMs: true } satisfies Every<Sparse<GroupMembership>>,
   member: {
     call: true,
     priority: true,
     sender: true,
     isSequel: true,
     isOfKey: true,
-  } satisfies Every<Exclude<Sparse<Member>, "isRecord">>,
+  } satisfies Every<Exclude<Sparse<GroupMember>, "isRecord">>,
   review: { reviewed: true, held: true, neverStarted: true } satisfies Every<
     Sparse<CommandOf<"review-claims">>
   >,

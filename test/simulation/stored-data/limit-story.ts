@@ -1,6 +1,10 @@
 /** The chapters of the story about limits: in order of arrival, and with tickets. */
 import { failureOf } from "#core/model/index";
-import { ALL_LEVELS, homeOf, type TicketMessage } from "#core/state-machine/flow-control/tickets";
+import {
+  ALL_LEVELS,
+  coordinatorOf,
+  type TicketMessage,
+} from "#core/state-machine/flow-control/tickets";
 import { limitRule, permitCall } from "#fixtures/limit-partitions";
 import type { TestPartition } from "#fixtures/partition";
 import {
@@ -55,7 +59,11 @@ export async function tickets(partition: TestPartition): Promise<void> {
       items: [{ sequence: ++sequence, message }],
     });
   await asCaller(partition, deliver);
-  const about = { targetId: homeOf("model"), path: "model/a", invocationId: remote("limited") };
+  const about = {
+    targetId: coordinatorOf("model"),
+    path: "model/a",
+    invocationId: remote("limited"),
+  };
   for (const number of [1, 2, 3, 4]) {
     const needs = { priority: 3, slotLevels: ALL_LEVELS, charge: COST, kind: "new" } as const;
     const { targetId, ...owner } = about;

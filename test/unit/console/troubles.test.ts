@@ -1,18 +1,33 @@
 import { expect, test } from "vitest";
 import { changeBefore, headlineOf, listTroubles } from "#console/model/troubles";
-import type { Cause, StateCounts, Summary } from "#core/api-types/lists";
-import type { Change, FailingSchedule } from "#core/api-types/overview";
+import type { ProblemCause, StateCounts, Summary } from "#core/api-types/lists";
+import type { FailingSchedule, RecentChange } from "#core/api-types/overview";
 
 const NOW = "2026-01-01T12:00:00.000Z";
 const ago = (seconds: number) => new Date(Date.parse(NOW) - seconds * 1_000).toISOString();
 const SCHEDULE = { name: "report" } as FailingSchedule;
 const known = { note: "the bank", by: null, at: NOW, until: NOW };
 
-function cause(state: Cause["state"], count: number, rest: Partial<Cause> = {}): Cause {
-  return { state, count, history: [count], trend: "steady", since: ago(600), ...rest } as Cause;
+function cause(
+  state: ProblemCause["state"],
+  count: number,
+  rest: Partial<ProblemCause> = {},
+): ProblemCause {
+  return {
+    state,
+    count,
+    history: [count],
+    trend: "steady",
+    since: ago(600),
+    ...rest,
+  } as ProblemCause;
 }
 
-function said(counts: StateCounts, causes: Cause[], schedules: FailingSchedule[] = []): string {
+function said(
+  counts: StateCounts,
+  causes: ProblemCause[],
+  schedules: FailingSchedule[] = [],
+): string {
   const ended = { last_hour: { counts: [7, 5], failed: [0, 0] } } as unknown as Summary["ended"];
   const troubles = listTroubles({ causes, as_of: NOW }, schedules);
   const { strong, rest, lead } = headlineOf(
@@ -22,7 +37,7 @@ function said(counts: StateCounts, causes: Cause[], schedules: FailingSchedule[]
   return `${strong}${rest} | ${lead}`;
 }
 
-test.each<[StateCounts, Cause[], string]>([
+test.each<[StateCounts, ProblemCause[], string]>([
   [{}, [], "All is well. 12 runs succeeded in the last hour. | Nothing is in progress."],
   [
     { failing: 300, paused: 1, queued: 500, waiting: 38 },
@@ -65,7 +80,7 @@ test("a schedule that fails is in the headline, and is listed before failed runs
 
 test("the change before a cause is one of its service, else a general one, and never later", () => {
   const change = (seconds: number, ...services: string[]) =>
-    ({ at: ago(seconds), services }) as unknown as Change;
+    ({ at: ago(seconds), services }) as unknown as RecentChange;
   const [later, other, general, own, old] = [
     change(50, "Shop"),
     change(110, "Mail"),

@@ -1,12 +1,12 @@
 import { decodeJson } from "#base/json-bytes";
 import type {
   IdPage,
-  Indexing,
+  IndexProgress,
   InvocationGroup,
   InvocationGroups,
   InvocationList,
 } from "#core/api-types/lists";
-import type { Term } from "#core/filter-words/index";
+import type { FilterTerm } from "#core/filter-words/index";
 import { formatTime, type InvocationId } from "#core/model/index";
 import { AdminError } from "../admin-error.ts";
 import type { QueryRunner } from "../admin-services.ts";
@@ -44,7 +44,7 @@ export class InvocationFinder {
    * Counts the matching invocations, grouped by the properties that determine an operation's
    * outcome.
    */
-  async groups(terms: readonly Term[]): Promise<readonly InvocationGroup[]> {
+  async groups(terms: readonly FilterTerm[]): Promise<readonly InvocationGroup[]> {
     const question = { kind: "groups", terms, onlyRuns: this.#onlyRuns } as const;
     const answer = await this.#index.ask(question, { signal: this.#client });
     const { indexing, groups } = decodeJson<InvocationGroups>(answer);
@@ -53,9 +53,9 @@ export class InvocationFinder {
   }
 
   /** Returns a page of the matching invocations that were accepted before `beforeMs`. */
-  async page(terms: readonly Term[], { beforeMs, after, limit }: PageRequest): Promise<Page> {
+  async page(terms: readonly FilterTerm[], { beforeMs, after, limit }: PageRequest): Promise<Page> {
     const moment = { time: formatTime(beforeMs) };
-    const old: Term = { field: "until", moment, isNot: false };
+    const old: FilterTerm = { field: "until", moment, isNot: false };
     const question = { kind: "ids", terms: [...terms, old], after, limit } as const;
     const answer = await this.#index.ask({ ...question, onlyRuns: this.#onlyRuns });
     const { indexing, behind_since, ids, next_page } = decodeJson<
@@ -80,7 +80,7 @@ export interface PageRequest {
  * Throws while the index is being built, because a partial result would be mistaken for all
  * matches.
  */
-function requireWhole(indexing: Indexing | null): void {
+function requireWhole(indexing: IndexProgress | null): void {
   if (indexing === null) return;
   throw unavailable(`is being built, ${Math.floor(indexing.part * PERCENT)} % so far`);
 }

@@ -1,7 +1,7 @@
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Operation, OperationVerb } from "#core/api-types/bulk";
-import { printWord, type Term } from "#core/filter-words/index";
+import { type FilterTerm, printWord } from "#core/filter-words/index";
 import { formatTime, type InvocationId } from "#core/model/index";
 import { toAdminError } from "../error-mapping.ts";
 import type { OperationOutcome } from "../invocation-operation.ts";
@@ -180,7 +180,7 @@ export class OperationRun {
     }
   }
 
-  async #page(terms: readonly Term[], after: string | undefined): Promise<Page> {
+  async #page(terms: readonly FilterTerm[], after: string | undefined): Promise<Page> {
     const { finder, pause } = this.#plan;
     const beforeMs = this.#startedAtMs ?? 0;
     for (let attempt = 1; ; attempt++) {
@@ -198,7 +198,7 @@ export class OperationRun {
  * Converts a relative time in a term to an absolute time, so that "the last hour" does not move
  * while the operation runs.
  */
-function fixMoment(term: Term, nowMs: number): Term {
+function fixMoment(term: FilterTerm, nowMs: number): FilterTerm {
   if (term.field !== "since" && term.field !== "until") return term;
   const { moment } = term;
   return "time" in moment ? term : { ...term, moment: { time: formatTime(nowMs - moment.agoMs) } };

@@ -1,17 +1,17 @@
-import type { Term } from "#core/filter-words/index";
+import type { FilterTerm } from "#core/filter-words/index";
 import type { InvocationId } from "#core/model/index";
 
 export type Selection =
-  | { readonly kind: "show"; readonly show: string; readonly terms: readonly Term[] }
+  | { readonly kind: "show"; readonly show: string; readonly terms: readonly FilterTerm[] }
   | { readonly kind: "ids"; readonly ids: readonly InvocationId[] };
 
 const IDS_AT_ONCE = 500;
 
 /** Returns disjoint filters that together match exactly the selected invocations. */
-export function filtersOf(selection: Selection): readonly (readonly Term[])[] {
+export function filtersOf(selection: Selection): readonly (readonly FilterTerm[])[] {
   if (selection.kind === "show") return [selection.terms];
   const { ids } = selection;
-  const filters: (readonly Term[])[] = [];
+  const filters: (readonly FilterTerm[])[] = [];
   for (let start = 0; start < ids.length; start += IDS_AT_ONCE) {
     const values = ids.slice(start, start + IDS_AT_ONCE).map((id) => ({ parts: [id] }));
     filters.push([{ field: "id", values, isNot: false }]);

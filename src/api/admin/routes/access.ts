@@ -11,7 +11,7 @@ import type { Authenticator } from "#security/auth/identity";
 import { createSecret, hashOf, type StoredToken } from "#security/auth/token-book";
 import type { TokenRegistry } from "#security/auth/token-registry";
 import type { Oidc } from "#security/oidc/oidc";
-import type { Rights } from "#security/permissions/grants";
+import type { AccessRights } from "#security/permissions/grants";
 import type { TokenRestrictions } from "#security/permissions/limits";
 import { formatRate, parseRate, RATE_FORM } from "#security/permissions/rate";
 import { AdminError, invalidField } from "../admin-error.ts";
@@ -185,7 +185,7 @@ const signIn = route({
 
 export const accessRoutes = [listTokens, createToken, revokeToken, signIn];
 
-function print(token: Omit<StoredToken, "hash"> & Rights): TokenReply {
+function print(token: Omit<StoredToken, "hash"> & AccessRights): TokenReply {
   const { name, roles, grants, rate, createdAtMs, expiresAtMs } = token;
   const limits = rate === undefined ? token.limits : { ...token.limits, rate: formatRate(rate) };
   const dates = { created_at: printTime(createdAtMs), expires_at: printTime(expiresAtMs) };

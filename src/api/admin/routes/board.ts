@@ -3,7 +3,7 @@
  * marked as known.
  */
 import { z } from "zod";
-import type { Signature } from "#core/api-types/saved-views";
+import type { Authorship } from "#core/api-types/saved-views";
 import type { Identity } from "#security/auth/identity";
 import { invalidField } from "../admin-error.ts";
 import { durationSchema } from "../duration-schema.ts";
@@ -35,7 +35,7 @@ function checkedName(field: string, name = ""): string {
   );
 }
 
-function signature({ name, proof }: Identity, nowMs: number): Signature {
+function signature({ name, proof }: Identity, nowMs: number): Authorship {
   return { by: proof === "open" ? null : name, at: new Date(nowMs).toISOString() };
 }
 

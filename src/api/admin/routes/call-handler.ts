@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { printJson } from "#base/json-text";
-import type { Called } from "#core/api-types/views";
+import type { CallAcceptedReply } from "#core/api-types/views";
 import { AdminError } from "../admin-error.ts";
 import { durationSchema } from "../duration-schema.ts";
 import { route } from "../route.ts";
@@ -46,7 +46,7 @@ export const callHandler = route({
       payload: payloadOf(body),
       startMs: body.delay === undefined ? undefined : Math.floor(clock.nowMs() + body.delay),
     });
-    const json: Called = { id, is_new };
+    const json: CallAcceptedReply = { id, is_new };
     return { status: 202, json };
   },
 });

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { Completed, InvocationView } from "#core/api-types/views";
+import type { CompleteReply, InvocationView } from "#core/api-types/views";
 import { type InvocationId, type InvocationResult, parseAwakeableId } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import { AdminError, invalidField } from "../admin-error.ts";
@@ -52,14 +52,16 @@ export const completeWait = route({
       if ((body.awakeable ?? body.promise) !== undefined) {
         throw invalidField("step", "name a step, an awakeable or a promise, and only one");
       }
-      const json: Completed = { completed: await completeStep(id, body.step, result, services) };
+      const json: CompleteReply = {
+        completed: await completeStep(id, body.step, result, services),
+      };
       return { status: 200, json };
     }
     const completed = chosen(body, view);
     if ("awakeable" in completed)
       await completeAwakeable(id, completed.awakeable, result, services);
     else await completePromise(view, completed.promise, result, services);
-    const json: Completed = { completed };
+    const json: CompleteReply = { completed };
     return { status: 200, json };
   },
 });
@@ -78,7 +80,7 @@ async function findView(
   }
 }
 
-type Outside = Exclude<Completed["completed"], { readonly step: number }>;
+type Outside = Exclude<CompleteReply["completed"], { readonly step: number }>;
 
 /**
  * Returns the awakeable or promise to complete: the one named in the request, or the only one that

@@ -7,14 +7,19 @@ import { buffer } from "node:stream/consumers";
 import { z } from "zod";
 import { forEachLimited } from "#async/for-each-limited";
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import type { DeadLetter, DeadLetterList, Resent, SentTestEvent } from "#core/api-types/events";
+import type {
+  DeadLetter,
+  DeadLetterList,
+  ResendReply,
+  SentTestEvent,
+} from "#core/api-types/events";
 import {
-  ANSWER_METADATA,
   eventServiceOf,
   eventTargetOf,
   type InvocationId,
   mintInvocationId,
   parseInvocationId,
+  RESPONSE_METADATA,
   ULID_RANDOM_BYTES,
   ulidFromParts,
 } from "#core/model/index";
@@ -94,7 +99,7 @@ async function withAnswers(
   return letters.map((letter) => {
     const output: OutputJson = JSON.parse(outputs.get(letter.id) ?? "{}");
     const metadata = output.Command?.Output.result.Failure?.metadata;
-    const answer = metadata?.find(({ key }) => key === ANSWER_METADATA)?.value;
+    const answer = metadata?.find(({ key }) => key === RESPONSE_METADATA)?.value;
     return answer === undefined ? letter : { ...letter, error: `${letter.error}: ${answer}` };
   });
 }
@@ -172,7 +177,7 @@ const resendDeadLetters = route({
     });
     return {
       status: 200,
-      json: { ...result, before, has_more: found.length === PAGE_MAX } satisfies Resent,
+      json: { ...result, before, has_more: found.length === PAGE_MAX } satisfies ResendReply,
     };
   },
 });

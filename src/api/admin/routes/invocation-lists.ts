@@ -3,7 +3,7 @@ import { decodeJson } from "#base/json-bytes";
 import type { InvocationList, Summary } from "#core/api-types/lists";
 import type { Traffic } from "#core/api-types/overview";
 import { ServerError } from "#core/errors/index";
-import { parseFilter, type Question, SORTS } from "#core/filter-words/index";
+import { type IndexQuery, parseFilter, SORTS } from "#core/filter-words/index";
 import type { Identity } from "#security/auth/identity";
 import { viewOf } from "#security/permissions/view";
 import { AdminError, invalidField } from "../admin-error.ts";
@@ -185,7 +185,7 @@ function haste(waitMs: number | undefined, isRenewal: boolean) {
 async function ask<T>(
   { introspection }: AdminServices,
   signal: AbortSignal,
-  question: Question,
+  question: IndexQuery,
 ): Promise<T> {
   if (introspection === undefined) {
     throw new AdminError("QUERY_UNAVAILABLE", "This node keeps no index of invocations");

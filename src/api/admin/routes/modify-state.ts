@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { StateWritten } from "#core/api-types/views";
 import { keyedPartitionKey, scopePartitionKey, stateVersion } from "#core/model/index";
-import { findValueProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/scope-name";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import { callerOf } from "#runtime/partition/index";
 import { describeMissingScope, lacksScope } from "#runtime/schema/scope-rule";
@@ -155,7 +155,7 @@ export const modifyState = route({
 
 function scopeOf(scope: string | undefined): string | undefined {
   if (scope === undefined) return undefined;
-  const problem = findValueProblem(scope);
+  const problem = findScopeNameProblem(scope);
   if (problem !== undefined) throw new AdminError("INVALID_ARGUMENT", `bad scope: ${problem}`);
   return scope;
 }

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { decodeJson } from "#base/json-bytes";
-import type { Rerun } from "#core/api-types/views";
+import type { RerunReply } from "#core/api-types/views";
 import { allows } from "#core/records/formats";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
@@ -91,7 +91,7 @@ export const rerunInvocation = route({
     };
     const reply = await services.partitions.request(id, request);
     const outcome = outcomeOrThrow(operationOutcome(request, reply));
-    const json: Rerun = { id: outcome.kind === "restarted" ? outcome.newInvocationId : id };
+    const json: RerunReply = { id: outcome.kind === "restarted" ? outcome.newInvocationId : id };
     return { status: 200, json };
   },
 });

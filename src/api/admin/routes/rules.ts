@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { PausedQueues } from "#core/api-types/server";
 import { ServerError } from "#core/errors/index";
-import { queueNumberIn, type SetLimits } from "#core/model/index";
+import { type PartialRuleLimits, queueNumberIn } from "#core/model/index";
 import { findWrittenPatternProblem, hashPattern } from "#core/model/rule-pattern";
 import {
   findPatternProblem,
@@ -250,7 +250,7 @@ function ruleBody(rule: Rule): Readonly<Record<string, unknown>> {
   return {
     pattern: rule.pattern,
     written: rule.written,
-    limits: { concurrency: rule.concurrency, ...rule.flow } satisfies SetLimits,
+    limits: { concurrency: rule.concurrency, ...rule.flow } satisfies PartialRuleLimits,
     description: rule.description,
     disabled: rule.disabled,
     version: rule.version,

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { AppliedSet, ScheduleList, Triggered } from "#core/api-types/schedules";
+import type { AppliedSet, ScheduleList, TriggerScheduleReply } from "#core/api-types/schedules";
 import { parseInvocationId, type ScheduleStatus, scheduleIdOf } from "#core/model/index";
 import type { Identity } from "#security/auth/identity";
 import { mayUse, seesPayloads } from "#security/permissions/roles";
@@ -221,8 +221,11 @@ const triggerSchedule = route({
   async handle({ params }, services) {
     const reply = await change(services, params["name"] ?? "", { kind: "trigger" });
     if (reply.kind !== "submitted")
-      return { status: 202, json: { invocation_id: null } satisfies Triggered };
-    return { status: 200, json: { invocation_id: reply.invocationId } satisfies Triggered };
+      return { status: 202, json: { invocation_id: null } satisfies TriggerScheduleReply };
+    return {
+      status: 200,
+      json: { invocation_id: reply.invocationId } satisfies TriggerScheduleReply,
+    };
   },
 });
 

@@ -7,7 +7,7 @@ import {
   SERVICE_SETTINGS,
   type SettingValue,
 } from "#core/model/index";
-import { LASTING_SETTINGS } from "#core/model/object-settings";
+import { PERSISTENT_SETTINGS } from "#core/model/object-settings";
 import { currentReports, type SchemaSnapshot, ServiceReports } from "#runtime/schema/index";
 import type { Identity } from "#security/auth/identity";
 import { viewOf } from "#security/permissions/view";
@@ -110,7 +110,7 @@ export const modifyService = route({
   body: z.object({
     ...settings,
     withdraw: z
-      .array(z.enum(LASTING_SETTINGS))
+      .array(z.enum(PERSISTENT_SETTINGS))
       .optional()
       .describe("Settings that end, so that the metadata of the service holds again"),
     dry_run: z
@@ -146,7 +146,7 @@ export const modifyService = route({
     const latest = findService(snapshot, name);
     // Setting or withdrawing an expiry must be in force on all partitions before the response.
     const namesExpiry =
-      withdrawn.length > 0 || LASTING_SETTINGS.some((each) => body[each] !== undefined);
+      withdrawn.length > 0 || PERSISTENT_SETTINGS.some((each) => body[each] !== undefined);
     if (namesExpiry) await requireFollowed(services.awaitLimits);
     else await followDeclaredLimits(services, [latest.service], before);
     const described = serviceBody(latest, snapshot, reportsFor(identity, services, snapshot));

@@ -2,11 +2,11 @@
 
 import { z } from "zod";
 import type {
-  BegunOnDevice,
-  BegunSignIn,
   DeviceSession,
+  DeviceSignInStart,
   ProviderList,
   SignedIn,
+  SignInStart,
 } from "#core/api-types/access";
 import { ServerError } from "#core/errors/index";
 import type { FinishedSignIn } from "#security/oidc/sign-in-service";
@@ -66,7 +66,7 @@ const beginSignIn = route({
     const isEncrypted = address.startsWith("https:");
     return {
       status: 200,
-      json: { location, attempt } satisfies BegunSignIn,
+      json: { location, attempt } satisfies SignInStart,
       cookies: [keepAttempt(attempt, isEncrypted)],
     };
   },
@@ -142,7 +142,7 @@ const beginOnDevice = route({
         whole_address: begun.wholeAddress,
         interval_ms: begun.intervalMs,
         lifetime_ms: begun.lifetimeMs,
-      } satisfies BegunOnDevice,
+      } satisfies DeviceSignInStart,
     };
   },
 });

@@ -25,7 +25,7 @@ import {
   scopePartitionKey,
   streamIdOf,
 } from "#core/model/index";
-import { findValueProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/scope-name";
 import { splitMessages } from "#core/model/split-messages";
 import { allows } from "#core/records/formats";
 import { notFound } from "#core/state-machine/streams/stream-edit";
@@ -79,7 +79,7 @@ const listStreams = route({
     const { inspection, clock } = services;
     const { prefix, scope } = query;
     requireFormat(services);
-    const problem = scope === undefined ? undefined : findValueProblem(scope);
+    const problem = scope === undefined ? undefined : findScopeNameProblem(scope);
     if (problem !== undefined) throw invalidField("scope", problem);
     const all =
       scope === undefined

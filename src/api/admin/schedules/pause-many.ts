@@ -1,4 +1,4 @@
-import type { JointChange } from "#core/api-types/schedules";
+import type { BulkScheduleChange } from "#core/api-types/schedules";
 import type { ScheduleStatus } from "#core/model/index";
 import { stateOf } from "#core/schedules/index";
 import type { AdminServices } from "../admin-services.ts";
@@ -12,7 +12,7 @@ export async function pauseMany(
   services: ScheduleServices & Pick<AdminServices, "pause">,
   { kind, set }: { readonly kind: "pause" | "resume"; readonly set: string | undefined },
   { signal }: ChangeFollower,
-): Promise<JointChange> {
+): Promise<BulkScheduleChange> {
   const chosen: string[] = [];
   const others: string[] = [];
   for await (const page of services.schedules(set === undefined ? {} : { set })) {

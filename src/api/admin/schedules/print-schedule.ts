@@ -4,9 +4,9 @@ import { encodeSegment } from "#base/url-path";
 import type { FiringReply, FiringResult, ScheduleReply } from "#core/api-types/schedules";
 import {
   DUE_PLACEHOLDER,
-  type Firing,
   formatTime,
   type ScheduleDefinition,
+  type ScheduleFiring,
   type ScheduleResult,
   type ScheduleRun,
   type ScheduleStatus,
@@ -130,7 +130,7 @@ function upcomingOf({ definition, next, pause, dueCallCount }: ScheduleStatus): 
   return times;
 }
 
-function printFiring({ dueMs, cause }: Firing): FiringReply {
+function printFiring({ dueMs, cause }: ScheduleFiring): FiringReply {
   return { due: formatTime(dueMs), cause };
 }
 

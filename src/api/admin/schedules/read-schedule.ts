@@ -8,7 +8,7 @@ import {
   type ScheduledCallee,
   type ScheduleTiming,
 } from "#core/model/index";
-import { findValueProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/scope-name";
 import { dueAfter, findCronProblem, parseLocalTime } from "#core/schedules/index";
 import { parseDateMs } from "#platform/parse-date";
 import { findFlow } from "#runtime/calls/call-flow";
@@ -74,7 +74,7 @@ function readCall(body: ScheduleBody): ScheduledCallee {
   const isWhole = segments.length >= 2 && segments.length <= 3 && !segments.includes("");
   if (!isWhole) throw invalidField("call", "expected Service/handler or Service/key/handler");
   const { scope } = body;
-  const scopeProblem = scope === undefined ? undefined : findValueProblem(scope);
+  const scopeProblem = scope === undefined ? undefined : findScopeNameProblem(scope);
   if (scopeProblem !== undefined) throw invalidField("scope", scopeProblem);
   const limitKey = checkLimitKey(body.limit_key, scope);
   if (!limitKey.ok) {

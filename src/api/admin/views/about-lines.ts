@@ -4,8 +4,8 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isJson, splitList, splitObject } from "#base/json-text";
-import type { About, AboutField } from "#core/api-types/lists";
-import { findText, type Pattern } from "#core/filter-words/index";
+import type { BusinessField, PayloadSummary } from "#core/api-types/lists";
+import { findText, type TextPattern } from "#core/filter-words/index";
 import { type ContractPath, canonicalValue } from "#core/model/contract-path";
 import {
   ABOUT_METADATA,
@@ -24,11 +24,11 @@ import type { Moment } from "./invocation-view.ts";
 export interface AboutQuestion {
   readonly ids: readonly InvocationId[];
   /** Search patterns for each payload. The summary shows the text around a match. */
-  readonly searched: Readonly<Record<"input" | "result", readonly Pattern[]>>;
+  readonly searched: Readonly<Record<"input" | "result", readonly TextPattern[]>>;
 }
 
 export interface AboutLines {
-  readonly lines: Readonly<Record<InvocationId, About>>;
+  readonly lines: Readonly<Record<InvocationId, PayloadSummary>>;
   /** Bytes of payloads that were read to build the summaries. */
   readonly readBytes: number;
 }
@@ -61,7 +61,7 @@ export async function readAboutLines(
   { ids, searched }: AboutQuestion,
   { schema }: Moment,
 ): Promise<AboutLines> {
-  const lines: Record<InvocationId, About> = {};
+  const lines: Record<InvocationId, PayloadSummary> = {};
   const tables = await partition.tables();
   let readBytes = 0;
   for await (const { id, status, input: entry } of tables.payloads(ids.map(invocationIdToBytes))) {
@@ -100,12 +100,12 @@ export function aboutOf(
   payloads: Readonly<Record<"input" | "result", Uint8Array>>,
   paths: readonly AboutSource[],
   searched: AboutQuestion["searched"],
-): About {
+): PayloadSummary {
   const texts = {
     input: searchedText(payloads.input.subarray(0, TEXT_BYTES)),
     result: searchedText(payloads.result.subarray(0, TEXT_BYTES)),
   };
-  const around = (part: "input" | "result"): About["found"] => {
+  const around = (part: "input" | "result"): PayloadSummary["found"] => {
     const [start] = findText(texts[part], searched[part])[0] ?? [];
     if (start === undefined) return null;
     const before = texts[part].slice(0, start);
@@ -126,7 +126,7 @@ export function aboutOf(
  * Extracts the business fields from a JSON input. Numbers keep their exact text, and missing fields
  * are left out.
  */
-function fieldsOf(input: Uint8Array, paths: readonly AboutSource[]): readonly AboutField[] {
+function fieldsOf(input: Uint8Array, paths: readonly AboutSource[]): readonly BusinessField[] {
   if (paths.length === 0 || input.length > PARSED_BYTES_MAX) return [];
   const json = Buffer.from(input.buffer, input.byteOffset, input.length).toString();
   if (!isJson(json)) return [];

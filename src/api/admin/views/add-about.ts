@@ -1,7 +1,7 @@
 /** Adds a payload summary (business fields and previews) to each invocation of a list. */
 import { decodeJson } from "#base/json-bytes";
-import type { About, InvocationList, ListedInvocation } from "#core/api-types/lists";
-import type { Pattern, Term } from "#core/filter-words/index";
+import type { InvocationList, ListedInvocation, PayloadSummary } from "#core/api-types/lists";
+import type { FilterTerm, TextPattern } from "#core/filter-words/index";
 import type { InvocationId } from "#core/model/index";
 import type { PartitionInspection } from "#runtime/partition/index";
 import type { AboutLines, AboutQuestion } from "./about-lines.ts";
@@ -20,7 +20,7 @@ const FIRST_ROWS = 12;
 const GROWTH = 16;
 
 interface Known {
-  lines: Map<string, About>;
+  lines: Map<string, PayloadSummary>;
   untilMs: number;
 }
 
@@ -28,7 +28,7 @@ const newKnown = (): Known => ({ lines: new Map(), untilMs: 0 });
 
 export async function addAbout(
   list: InvocationList,
-  terms: readonly Term[],
+  terms: readonly FilterTerm[],
   { inspection, registry, caches }: ListSources,
 ): Promise<InvocationList> {
   const searched = { input: patternsIn(terms, "input"), result: patternsIn(terms, "result") };
@@ -76,7 +76,7 @@ async function readLines(
   return all;
 }
 
-function linesOf(known: Known, nowMs: number): Map<string, About> {
+function linesOf(known: Known, nowMs: number): Map<string, PayloadSummary> {
   if (known.lines.size >= KNOWN_MAX || nowMs >= known.untilMs) {
     known.lines = new Map();
     known.untilMs = nowMs + KNOWN_MS;
@@ -84,7 +84,10 @@ function linesOf(known: Known, nowMs: number): Map<string, About> {
   return known.lines;
 }
 
-function patternsIn(terms: readonly Term[], part: "input" | "result"): readonly Pattern[] {
+function patternsIn(
+  terms: readonly FilterTerm[],
+  part: "input" | "result",
+): readonly TextPattern[] {
   return terms.flatMap((term) =>
     !term.isNot && (term.field === part || term.field === "contains") ? term.values : [],
   );

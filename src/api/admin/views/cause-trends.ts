@@ -3,7 +3,7 @@
  * when each invocation joined a cause, but not which invocations have left it. So the node also
  * remembers the counts of its earlier summaries.
  */
-import type { Cause, Summary } from "#core/api-types/lists";
+import type { ProblemCause, Summary } from "#core/api-types/lists";
 
 const MINUTE_MS = 60_000;
 /** A trend compares now with this many minutes ago. */
@@ -23,11 +23,15 @@ export class CauseTrends {
   #peaks = new Map<string, Peaks>();
 
   /** Gives each cause its trend, and moves those that are over to the end. */
-  add({ causes, as_of, ended }: Pick<Summary, "causes" | "as_of" | "ended">): readonly Cause[] {
+  add({
+    causes,
+    as_of,
+    ended,
+  }: Pick<Summary, "causes" | "as_of" | "ended">): readonly ProblemCause[] {
     const first = Date.parse(ended.last_hour.from) / MINUTE_MS;
     const before = this.#peaks;
     this.#peaks = new Map();
-    const judged = causes.map((cause): Cause => {
+    const judged = causes.map((cause): ProblemCause => {
       if (cause.state === "failed") return { ...cause, trend: trendOfRate(cause, as_of) };
       const { fingerprint, count, history } = cause;
       const peaks: Peaks = before.get(fingerprint) ?? new Map();
@@ -44,7 +48,7 @@ export class CauseTrends {
   }
 }
 
-function trendOfCount(count: number, history: readonly number[]): Cause["trend"] {
+function trendOfCount(count: number, history: readonly number[]): ProblemCause["trend"] {
   const recent = history.slice(-TREND_MINUTES - 1);
   if (count < Math.max(...recent) * (1 - SHARE_MIN)) return "recovering";
   // A burst whose count has been constant for two minutes is not growing.
@@ -52,7 +56,7 @@ function trendOfCount(count: number, history: readonly number[]): Cause["trend"]
   return !isLevel && count > (recent[0] ?? 0) * (1 + SHARE_MIN) ? "growing" : "steady";
 }
 
-function trendOfRate({ history, last_at }: Cause, now: string): Cause["trend"] {
+function trendOfRate({ history, last_at }: ProblemCause, now: string): ProblemCause["trend"] {
   if (Date.parse(now) - Date.parse(last_at) > OVER_MS) return "over";
   const sum = (counts: readonly number[]) => counts.reduce((all, count) => all + count, 0);
   const recent = sum(history.slice(-TREND_MINUTES));

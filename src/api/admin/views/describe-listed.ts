@@ -1,6 +1,11 @@
 /** Adds to each row of a list the sentence that the invocation's own page shows. */
 import { decodeJson } from "#base/json-bytes";
-import type { Cause, InvocationList, ListedInvocation, Summary } from "#core/api-types/lists";
+import type {
+  InvocationList,
+  ListedInvocation,
+  ProblemCause,
+  Summary,
+} from "#core/api-types/lists";
 import type { ContentCaches, DeploymentId, InvocationId } from "#core/model/index";
 import type { PartitionInspection } from "#runtime/partition/index";
 import { findDeployment, type SchemaRegistry, type SchemaSnapshot } from "#runtime/schema/index";
@@ -51,11 +56,12 @@ export async function explainCauses(
   summary: Summary,
   { inspection, registry, caches }: ListSources,
 ): Promise<Summary> {
-  const isUnexplained = ({ state, message }: Cause) => state === "paused" && message === null;
+  const isUnexplained = ({ state, message }: ProblemCause) =>
+    state === "paused" && message === null;
   const unexplained = summary.causes.filter(isUnexplained);
   const explained = caches.of(inspection, newExplained);
   const known = explained.errors;
-  const isNew = (cause: Cause) => !known.has(nameOf(cause));
+  const isNew = (cause: ProblemCause) => !known.has(nameOf(cause));
   const ids = unexplained.filter(isNew).flatMap((cause) => cause.ids.slice(0, 1));
   const lines = await inspect(inspection, ids);
   const errors = new Map<string, string | null>();
@@ -74,7 +80,11 @@ export async function explainCauses(
   return { ...summary, causes };
 }
 
-function withMissing(cause: Cause, error: string | null, schema: SchemaSnapshot): string | null {
+function withMissing(
+  cause: ProblemCause,
+  error: string | null,
+  schema: SchemaSnapshot,
+): string | null {
   const { state, service, handler, lost_deployment: deployment } = cause;
   if (state === "failed" || deployment === null || handler === null) return error;
   if (state !== "waiting") return `Its deployment was removed. ${error ?? ""}`.trimEnd();
@@ -96,7 +106,7 @@ export function removedIn({ document }: SchemaSnapshot): readonly string[] {
  */
 const newExplained = () => ({ errors: new Map<string, string | null>() });
 
-function nameOf({ fingerprint, ids, last_at }: Cause): string {
+function nameOf({ fingerprint, ids, last_at }: ProblemCause): string {
   return `${fingerprint} ${ids[0]} ${last_at}`;
 }
 

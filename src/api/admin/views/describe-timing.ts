@@ -1,6 +1,6 @@
 /** Explains in a sentence why an invocation takes as long as it does. */
 import { formatElapsed } from "#base/elapsed";
-import type { SentencePart, SpentOn } from "#core/api-types/views";
+import type { SentencePart, TimeCategory } from "#core/api-types/views";
 import { plain, quoted, since, strong } from "./sentence-parts.ts";
 import type { StepGroup, TimeSpent } from "./time-spent.ts";
 
@@ -71,7 +71,7 @@ function took(durationMs: number): SentencePart {
 /**
  * Words for each kind of step: the phrase for an unnamed step, and the prefix for a step's name.
  */
-const WORDS: Readonly<Record<SpentOn, readonly [string, string?]>> = {
+const WORDS: Readonly<Record<TimeCategory, readonly [string, string?]>> = {
   run: ["a step without a name", ""],
   call: ["a call", "the call to "],
   attach: ["waiting for another invocation", "waiting for "],

@@ -1,12 +1,12 @@
 import { decodeJson } from "#base/json-bytes";
 import type { InvocationList } from "#core/api-types/lists";
-import type { Condition, Sort, TextField } from "#core/filter-words/index";
+import type { FilterCondition, Sort, TextField } from "#core/filter-words/index";
 import type { AdminServices } from "../admin-services.ts";
 
 interface Search {
   /** Values that these fields must match exactly. */
   readonly names: Readonly<Partial<Record<TextField, string>>>;
-  readonly others: readonly Condition[];
+  readonly others: readonly FilterCondition[];
   readonly sort: Sort;
   readonly limit: number;
 }
@@ -29,7 +29,7 @@ export async function findRuns(
   { names, others, sort, limit }: Search,
 ): Promise<Found> {
   if (introspection === undefined) return { invocations: [], isIndexed: false, isWhole: false };
-  const named = Object.entries(names).map(([field, name]): Condition => {
+  const named = Object.entries(names).map(([field, name]): FilterCondition => {
     return { field: field as TextField, values: [{ parts: [name] }] };
   });
   const terms = [...named, ...others].map((condition) => ({ ...condition, isNot: false }));

@@ -14,7 +14,7 @@ import {
   streamIdOf,
 } from "#core/model/index";
 import { nameInScope } from "#runtime/calls/inherited-scope";
-import { type PartitionState, type Wait, waitOf } from "#runtime/partition/index";
+import { type InvocationWait, type PartitionState, waitOf } from "#runtime/partition/index";
 import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
 import { type KeyQueue, positionIn } from "./key-queue.ts";
 import { limitWaitOf, type Places } from "./limit-waits.ts";
@@ -91,7 +91,7 @@ const NOTHING: Waits = { waitingFor: [], needs: "all" };
 /** Returns the waits of the current attempt or its retry, or undefined if no attempt has begun. */
 function duringAttempt(
   inspected: Inspected,
-  wait: Wait,
+  wait: InvocationWait,
   attempt: Attempt | undefined,
 ): Waits | undefined {
   if (attempt === undefined || attempt.phase === "ready") return undefined;
@@ -99,7 +99,7 @@ function duringAttempt(
   const { nextRetryAtMs, lastFailure } = attempt;
   const until = formatTime(Math.floor(nextRetryAtMs ?? inspected.status.modifiedAtMs));
   const { id, state } = inspected;
-  const step_index = stepsIn(id, state.journals.view(id).entries).placeOf(
+  const step_index = stepsIn(id, state.journals.view(id).entries).entryIndexOf(
     lastFailure?.relatedCommandIndex,
   );
   return { waitingFor: [{ kind: "retry", until, since: null, step_index }], needs: "all" };
@@ -110,7 +110,11 @@ function duringAttempt(
  * in progress. If there are none and the handler's protocol does not report what it awaits, returns
  * all open steps.
  */
-function awaited(inspected: Inspected, { permits }: Wait, future: Future | undefined): Waits {
+function awaited(
+  inspected: Inspected,
+  { permits }: InvocationWait,
+  future: Future | undefined,
+): Waits {
   const { id, status, state, places } = inspected;
   const { entries, notifications } = state.journals.view(id);
   const reader = stepsIn(id, entries);

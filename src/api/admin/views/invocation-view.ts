@@ -5,6 +5,7 @@ import { adviceBesideError } from "#core/errors/index";
 import { type StepReader, stateOf, stepsIn, targetOf } from "#core/journal/index";
 import {
   CANCEL_SIGNAL,
+  type DeploymentPin,
   type Failure,
   formatTime,
   hideSignedTokens,
@@ -12,7 +13,6 @@ import {
   type InvocationMetadata,
   type InvocationStatus,
   instanceOf,
-  type Pin,
   resultExpiresAtMs,
 } from "#core/model/index";
 import {
@@ -236,7 +236,7 @@ export function attemptFailureView(
   return {
     ...failureView(failure),
     advice: adviceBesideError(cause.documentedCode),
-    step_index: steps.placeOf(relatedCommandIndex),
+    step_index: steps.entryIndexOf(relatedCommandIndex),
     step: relatedCommandName || relatedCommandType || null,
   };
 }
@@ -252,7 +252,7 @@ function stepCountOf(status: InvocationStatus): number {
   return started !== undefined && "journal" in started ? started.journal.commandCount : 0;
 }
 
-function pinOf(status: InvocationStatus): Pin | undefined {
+function pinOf(status: InvocationStatus): DeploymentPin | undefined {
   const started = status.kind === "inboxed" ? status.resumed : status;
   return started !== undefined && "pin" in started ? started.pin : undefined;
 }

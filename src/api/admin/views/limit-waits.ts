@@ -14,9 +14,9 @@ import {
   askPlaces,
   type GroupPlace,
   type InspectedPartition,
+  type InvocationWait,
   type LimitWaitRow,
   type PartitionInspection,
-  type Wait,
   waitOf,
 } from "#runtime/partition/index";
 import { isWithin, type TokenRestrictions } from "#security/permissions/limits";
@@ -117,7 +117,7 @@ export function unlessSilent<T>(answer: Promise<T>): Promise<T | undefined> {
   });
 }
 
-function ticketsOf({ reason, permits }: Wait): readonly Ticket[] {
+function ticketsOf({ reason, permits }: InvocationWait): readonly Ticket[] {
   return reason.kind === "ticket" ? [reason.ticket] : permits.map(({ ticket }) => ticket);
 }
 

@@ -7,7 +7,7 @@ import { withTimeout } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
 import { decodeJson } from "#base/json-bytes";
 import type { AuditRow } from "#core/api-types/audit";
-import type { Change, FailingSchedule, Outlook } from "#core/api-types/overview";
+import type { FailingSchedule, Outlook, RecentChange } from "#core/api-types/overview";
 import { formatTime, type ScheduleStatus } from "#core/model/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 import type { View } from "#security/permissions/view";
@@ -82,7 +82,7 @@ const newShared = (): Shared => ({});
 export class OutlookService {
   #audited: Audited = { last: 0, entries: [] };
   #document: SchemaSnapshot["document"];
-  #settings: readonly Change[] = [];
+  #settings: readonly RecentChange[] = [];
 
   constructor({ document }: SchemaSnapshot) {
     this.#document = document;
@@ -205,7 +205,7 @@ export class OutlookService {
   }
 }
 
-function latest(changes: readonly Change[], now: string): readonly Change[] {
+function latest(changes: readonly RecentChange[], now: string): readonly RecentChange[] {
   const oldest = formatTime(Date.parse(now) - CHANGES_MS);
   return changes
     .filter(({ at }) => at >= oldest)

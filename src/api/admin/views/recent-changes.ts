@@ -6,7 +6,7 @@
 import { plural } from "#base/plural";
 import type { AuditRow } from "#core/api-types/audit";
 import type { Operation } from "#core/api-types/bulk";
-import type { Change, ReleaseNews } from "#core/api-types/overview";
+import type { RecentChange, ReleaseUpdate } from "#core/api-types/overview";
 import { parseFilter } from "#core/filter-words/index";
 import { formatTime, type ScheduleStatus } from "#core/model/index";
 import type { RuleBook, SchemaSnapshot } from "#runtime/schema/index";
@@ -22,7 +22,7 @@ const SAME_MS = 5_000;
 /**
  * Audited operations that other sources describe better, with the kind of change that each makes.
  */
-const DESCRIBED: readonly (readonly [Change["kind"], RegExp])[] = [
+const DESCRIBED: readonly (readonly [RecentChange["kind"], RegExp])[] = [
   ["deployment", /^(create|delete)_deployment/],
   ["release", /^(change|promote|roll_back)_release$/],
   ["settings", /^modify_service$/],
@@ -35,7 +35,12 @@ const HARMLESS = /view|known|sign_|call_handler|query|replay/;
 
 type Document = SchemaSnapshot["document"];
 
-function change(kind: Change["kind"], atMs: number, text: string, services: string[] = []): Change {
+function change(
+  kind: RecentChange["kind"],
+  atMs: number,
+  text: string,
+  services: string[] = [],
+): RecentChange {
   return { at: formatTime(atMs), kind, text, services, by: null };
 }
 
@@ -44,7 +49,7 @@ function listed(names: readonly string[]): string {
   return names.slice(0, NAMES_MAX).join(", ") + more;
 }
 
-export function changesOfDeployments(document: Document): readonly Change[] {
+export function changesOfDeployments(document: Document): readonly RecentChange[] {
   const { deployments, removed } = document;
   const registered = [...deployments, ...removed].map((deployment) => {
     const { uri, createdAtMs, services } = deployment;
@@ -67,7 +72,7 @@ export function changesOfDeployments(document: Document): readonly Change[] {
  * Lists the steps of releases. The start of a release is left out, since it appears as the
  * registration of its deployment.
  */
-export function changesOfReleases({ releases = [] }: Document): readonly Change[] {
+export function changesOfReleases({ releases = [] }: Document): readonly RecentChange[] {
   return releases
     .filter(({ oldDeploymentIds }) => oldDeploymentIds.length > 0)
     .flatMap(({ services, history }) =>
@@ -87,9 +92,9 @@ function describeStep({ state, percent, by }: ReleaseChange): string {
  * Lists running releases and recent rollbacks. A rollback is dropped once a later deployment has
  * one of its services.
  */
-export function newsOfReleases(document: Document, nowMs: number): readonly ReleaseNews[] {
+export function newsOfReleases(document: Document, nowMs: number): readonly ReleaseUpdate[] {
   const { deployments, releases = [] } = document;
-  const news = releases.toReversed().flatMap((release): readonly ReleaseNews[] => {
+  const news = releases.toReversed().flatMap((release): readonly ReleaseUpdate[] => {
     const { deploymentId: deployment_id, services } = release;
     const { state, percent, atMs, reason } = lastChangeOf(release);
     const isNews = () =>
@@ -103,7 +108,7 @@ export function newsOfReleases(document: Document, nowMs: number): readonly Rele
     const subject = listed(services);
     return [{ deployment_id, subject, state, percent, at: formatTime(atMs), reason }];
   });
-  const rankOf = ({ state }: ReleaseNews) => Number(state === "running");
+  const rankOf = ({ state }: ReleaseUpdate) => Number(state === "running");
   return news.sort((left, right) => rankOf(left) - rankOf(right)).slice(0, NEWS_MAX);
 }
 
@@ -111,7 +116,7 @@ export function newsOfReleases(document: Document, nowMs: number): readonly Rele
  * Compares two versions of the registry. Settings have no timestamp, so the node uses the time at
  * which it saw the change.
  */
-export function changesOfSettings(before: Document, after: Document, atMs: number): Change[] {
+export function changesOfSettings(before: Document, after: Document, atMs: number): RecentChange[] {
   const earlier = new Map(before.deployments.map(({ id, services }) => [id, services]));
   return after.deployments.flatMap(({ id, services }) =>
     services.flatMap(({ name, revision, options, operatorOptions = [] }) => {
@@ -128,7 +133,7 @@ export function changesOfSettings(before: Document, after: Document, atMs: numbe
   );
 }
 
-export function changesOfRules({ rules }: RuleBook): readonly Change[] {
+export function changesOfRules({ rules }: RuleBook): readonly RecentChange[] {
   return rules.map(({ pattern, concurrency, flow, disabled, lastModifiedMs }) => {
     const limit =
       concurrency === undefined || flow !== undefined
@@ -142,7 +147,7 @@ export function changesOfRules({ rules }: RuleBook): readonly Change[] {
  * Lists when schedules were created or paused. Their modification time is not used, because every
  * call updates it.
  */
-export function changesOfSchedules(schedules: readonly ScheduleStatus[]): readonly Change[] {
+export function changesOfSchedules(schedules: readonly ScheduleStatus[]): readonly RecentChange[] {
   return schedules.map(({ definition: { name, call }, createdAtMs, pause }) => {
     const [verb, atMs] =
       pause?.reason === "operator" ? ["paused", pause.atMs] : ["created", createdAtMs];
@@ -159,7 +164,7 @@ const DONE: Readonly<Record<Operation["verb"], string>> = {
   purge: "purged",
 };
 
-export function changesOfOperations(operations: readonly Operation[]): readonly Change[] {
+export function changesOfOperations(operations: readonly Operation[]): readonly RecentChange[] {
   return operations
     .filter(({ changed }) => changed > 0)
     .map(({ verb, changed, show, created_at }) => {
@@ -177,7 +182,10 @@ export function changesOfOperations(operations: readonly Operation[]): readonly 
 }
 
 /** Adds the author to each change, and adds the changes that only the audit log records. */
-export function withAudit(changes: readonly Change[], entries: readonly AuditRow[]): Change[] {
+export function withAudit(
+  changes: readonly RecentChange[],
+  entries: readonly AuditRow[],
+): RecentChange[] {
   const kindOf = ({ operation }: AuditRow) => DESCRIBED.find(([, is]) => is.test(operation))?.[0];
   const made = entries.filter(
     ({ access, operation, dry_run }) =>

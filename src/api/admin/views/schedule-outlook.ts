@@ -1,7 +1,7 @@
 /** Finds the schedules that are due in the next minutes, and those that are failing. */
 import { createHash } from "node:crypto";
 import type { FailingSchedule, NextSchedule } from "#core/api-types/overview";
-import { formatTime, type ScheduleStatus, troubleOf } from "#core/model/index";
+import { formatTime, type ScheduleStatus, scheduleProblemOf } from "#core/model/index";
 import { nextDueOf } from "#core/schedules/index";
 import type { TimersQuestion } from "./coming-timers.ts";
 
@@ -53,7 +53,9 @@ export function findNext(schedules: readonly ScheduleStatus[]): readonly NextSch
 export function findFailing(schedules: readonly ScheduleStatus[]): readonly FailingSchedule[] {
   const goesOn = ({ pause, next }: ScheduleStatus) => pause === undefined && next !== undefined;
   return schedules
-    .filter((each) => each.failuresInRow > 0 && (goesOn(each) || troubleOf(each) === "stopped"))
+    .filter(
+      (each) => each.failuresInRow > 0 && (goesOn(each) || scheduleProblemOf(each) === "stopped"),
+    )
     .sort((left, right) => right.failuresInRow - left.failuresInRow)
     .slice(0, FAILING_MAX)
     .map(failingOf);

@@ -5,7 +5,11 @@
 import { formatDuration } from "#base/duration";
 import type { ServiceSetting } from "#core/api-types/views";
 import { type FlowMetadataName, isFlowMetadata } from "#core/model/flow-metadata";
-import { type ManifestOptions, SERVICE_SETTINGS, type SetOptions } from "#core/model/index";
+import {
+  type ManifestOptions,
+  type PartialServiceOptions,
+  SERVICE_SETTINGS,
+} from "#core/model/index";
 import {
   isObjectSetting,
   OBJECT_METADATA,
@@ -32,7 +36,7 @@ export function settingsOf(revision: ServiceRevision, defaults: SchemaDefaults):
     if (service.operatorOptions?.includes(option) === true) return "operator";
     return options[option] === undefined ? "server" : "service";
   };
-  const fallbacks: SetOptions = defaults;
+  const fallbacks: PartialServiceOptions = defaults;
   const changeable = SERVICE_SETTINGS.filter(
     ({ isForWorkflows }) => !isForWorkflows || type === "workflow",
   ).flatMap(({ key, name, type }): ServiceSetting | ServiceSetting[] => {

@@ -1,6 +1,6 @@
 /** Presents stalled limits and groups as causes, for the console's start page and `stet causes`. */
 import { createHash } from "node:crypto";
-import type { Cause } from "#core/api-types/lists";
+import type { ProblemCause } from "#core/api-types/lists";
 import { formatTime } from "#core/model/index";
 import { findSharedLimits } from "#runtime/calls/shared-limits";
 import { describeStall, type Stall } from "#runtime/partition/index";
@@ -19,7 +19,7 @@ export function causesOfStalls(
   stalls: readonly Stall[],
   limits: TokenRestrictions | undefined,
   schema: SchemaView,
-): readonly Cause[] {
+): readonly ProblemCause[] {
   const isShared = limits && findSharedLimits(schema);
   // A group may count the calls of all keys of its service.
   const seesCount = ({ kind, name, oldest: { target } }: Pick<Stall, "kind" | "name" | "oldest">) =>
@@ -37,7 +37,7 @@ export function causesOfStalls(
   return longestFirst.slice(0, CAUSES_MAX).map(causeOf);
 }
 
-function causeOf(stall: Stall): Cause {
+function causeOf(stall: Stall): ProblemCause {
   const { kind, name, waiting, oldest, holders } = stall;
   const { service, handler, scope } = oldest.target;
   const since = formatTime(stall.sinceMs);

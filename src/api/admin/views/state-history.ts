@@ -4,7 +4,7 @@
  */
 
 import type { PastValue, StateChange, StateHistory } from "#core/api-types/views";
-import { factsOfKind, type Step } from "#core/journal/index";
+import { type Step, traitsOfStepKind } from "#core/journal/index";
 import {
   formatTime,
   type InvocationId,
@@ -210,7 +210,7 @@ function endOf(status: InvocationStatus): number | undefined {
 
 function sightingsIn(invocation: string, steps: readonly Step[]): Sighting[] {
   return steps.flatMap(({ index, kind, name, startMs: atMs, input, result }) => {
-    const { state } = factsOfKind(kind);
+    const { state } = traitsOfStepKind(kind);
     if (state === undefined) return [];
     const isWrite = state === "writes";
     const named = kind === "clear-all-state" ? undefined : name;

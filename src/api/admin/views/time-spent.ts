@@ -1,13 +1,13 @@
 /** Computes how invocations spent their time. Runs on the partition that stores them. */
 
-import type { SpentOn } from "#core/api-types/views";
+import type { TimeCategory } from "#core/api-types/views";
 import {
   criticalPath,
-  groupOf,
-  patternOf,
-  type Span,
   type Step,
   StepReader,
+  stepGroupKeyOf,
+  stepNamePatternOf,
+  type TimeSpan,
 } from "#core/journal/index";
 import { type InvocationId, type InvocationStatus, parseAwakeableId } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
@@ -18,7 +18,7 @@ import { failedAttempts, isForgotten } from "./journal-view.ts";
 
 /** Steps of one invocation that have the same kind and a similar name. */
 export interface StepGroup {
-  readonly kind: SpentOn;
+  readonly kind: TimeCategory;
   readonly name: string;
   readonly count: number;
   readonly totalMs: number;
@@ -33,9 +33,9 @@ export interface StepGroup {
 }
 
 /** The time span of a step, or of the wait that a signal ended. */
-export interface Timed extends Span {
+export interface Timed extends TimeSpan {
   readonly index: number;
-  readonly kind: SpentOn;
+  readonly kind: TimeCategory;
   readonly name: string;
   readonly isOpen: boolean;
   readonly calledId: string | null;
@@ -160,7 +160,7 @@ export async function timeSpentBy(id: InvocationId, recorded: Recorded): Promise
   };
 }
 
-function outside(kind: SpentOn, totalMs: number, failedTries: number): readonly StepGroup[] {
+function outside(kind: TimeCategory, totalMs: number, failedTries: number): readonly StepGroup[] {
   const group = { kind, name: "", count: 1, totalMs, pathMs: totalMs, failedTries, longest: null };
   return totalMs > 0 ? [group] : [];
 }
@@ -177,7 +177,7 @@ async function timedSteps(steps: readonly Step[], startMs: number, nowMs?: numbe
     const endMs = step === open ? nowMs : step.endMs;
     if (endMs === undefined || !TIMED_KINDS.has(kind)) return [];
     return {
-      ...{ index, kind: kind as SpentOn, name: nameOf(step), isOpen: step === open, endMs },
+      ...{ index, kind: kind as TimeCategory, name: nameOf(step), isOpen: step === open, endMs },
       // A journal does not record when the wait for a signal began. Use the preceding entry, which
       // is the latest possible start.
       startMs: Math.max(startMs, kind === "signal" ? previousMs : step.startMs),
@@ -205,11 +205,11 @@ function nameOf({ kind, name, called }: Step): string {
 
 async function groupSteps(timed: readonly Timed[], failuresAt: (index: number) => number) {
   const path = new Set(criticalPath(timed));
-  const lengthOf = ({ startMs, endMs }: Span) => Math.max(0, endMs - startMs);
+  const lengthOf = ({ startMs, endMs }: TimeSpan) => Math.max(0, endMs - startMs);
   const sum = (steps: readonly Timed[]) => steps.reduce((ms, step) => ms + lengthOf(step), 0);
   const alike = new Map<string, Timed[]>();
   for await (const some of inTurns(timed)) {
-    for (const [name, steps] of Map.groupBy(some, groupOf)) {
+    for (const [name, steps] of Map.groupBy(some, stepGroupKeyOf)) {
       if (alike.get(name)?.push(...steps) === undefined) alike.set(name, steps);
     }
   }
@@ -221,7 +221,7 @@ async function groupSteps(timed: readonly Timed[], failuresAt: (index: number) =
     const { kind, name } = longest;
     return {
       ...{ kind, count: steps.length, totalMs: sum(steps), pathMs: sum(onPath), longest },
-      name: steps.every((step) => step.name === name) ? name : patternOf(name),
+      name: steps.every((step) => step.name === name) ? name : stepNamePatternOf(name),
       failedTries: steps.reduce((count, { index }) => count + failuresAt(index), 0),
     };
   };

@@ -4,7 +4,7 @@
  */
 import { decodeJson } from "#base/json-bytes";
 import type { HandlerSteps, PathStep, TimingView } from "#core/api-types/views";
-import { groupOf } from "#core/journal/index";
+import { stepGroupKeyOf } from "#core/journal/index";
 import { formatTime, type InvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
 import { describeTiming } from "./describe-timing.ts";
@@ -69,7 +69,7 @@ async function usualFor(run: TimeSpent, services: AdminServices): Promise<Handle
 }
 
 function usualOf(group: StepGroup, usual: HandlerSteps | null): number | undefined {
-  const step = usual?.steps.find((each) => groupOf(each) === groupOf(group));
+  const step = usual?.steps.find((each) => stepGroupKeyOf(each) === stepGroupKeyOf(group));
   // Scale by the share on the critical path, since concurrent steps overlap.
   return step && Math.round((step.median_ms * group.count * group.pathMs) / (group.totalMs || 1));
 }

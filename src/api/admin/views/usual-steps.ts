@@ -1,7 +1,7 @@
 /** Computes the usual timing of a handler's steps from its latest successful invocations. */
 import { decodeJson } from "#base/json-bytes";
 import type { HandlerSteps, UsualStep } from "#core/api-types/views";
-import { groupOf, patternOf } from "#core/journal/index";
+import { stepGroupKeyOf, stepNamePatternOf } from "#core/journal/index";
 import type { InvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
 import { findRuns } from "./find-runs.ts";
@@ -93,7 +93,7 @@ async function readSample(
 export function usualStepsIn(sample: readonly TimeSpent[]): HandlerSteps {
   const all = sample.flatMap(({ id, groups }) => groups.map((group) => ({ ...group, id })));
   const wholeMs = all.reduce((sum, { pathMs }) => sum + pathMs, 0);
-  const steps = [...Map.groupBy(all, groupOf).values()].map((groups) => {
+  const steps = [...Map.groupBy(all, stepGroupKeyOf).values()].map((groups) => {
     const sum = (of: "count" | "totalMs" | "pathMs" | "failedTries") =>
       groups.reduce((total, group) => total + group[of], 0);
     const slowest = groups.reduce((most, group) => (group.totalMs > most.totalMs ? group : most));
@@ -101,7 +101,7 @@ export function usualStepsIn(sample: readonly TimeSpent[]): HandlerSteps {
     const times = groups.map(({ totalMs, count }) => totalMs / count);
     const step: UsualStep = {
       kind,
-      name: groups.every((group) => group.name === name) ? name : patternOf(name),
+      name: groups.every((group) => group.name === name) ? name : stepNamePatternOf(name),
       count: sum("count"),
       total_ms: sum("totalMs"),
       median_ms: quantile(times, 0.5),

@@ -1,15 +1,15 @@
 /** Codecs for the messages that clients send. They refuse malformed messages. */
 import { WireFormatError } from "#base/byte-reader";
-import { type Message, messageOf } from "#core/messages/message";
+import { messageOf, type ProtoMessage } from "#core/messages/message";
 import { IngressError } from "#runtime/submit/ingress-error";
 
 /** Returns the codec of a message in `stet.ingress.v1`. */
-export function ingressMessage<T extends object>(name: string): Message<T> {
+export function ingressMessage<T extends object>(name: string): ProtoMessage<T> {
   return fromClients(messageOf<T>(`stet.ingress.v1.${name}`));
 }
 
 /** Wraps a codec so that `decode` throws an `IngressError` for malformed input. */
-export function fromClients<T>({ encode, decode }: Message<T>): Message<T> {
+export function fromClients<T>({ encode, decode }: ProtoMessage<T>): ProtoMessage<T> {
   return { encode, decode: (source) => readSent(() => decode(source)) };
 }
 

@@ -1,6 +1,6 @@
 /** Types and helpers shared by the methods of built-in services. */
 
-import type { Message } from "#core/messages/message";
+import type { ProtoMessage } from "#core/messages/message";
 import type { InvocationId } from "#core/model/index";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
@@ -33,7 +33,7 @@ export function ask(
 }
 
 /** Builds a successful response with a message. */
-export function answer<T>(message: Message<T>, fields: Partial<T>): UnaryAnswer {
+export function answer<T>(message: ProtoMessage<T>, fields: Partial<T>): UnaryAnswer {
   return { headers: [], message: message.encode(fields), trailers: okTrailers() };
 }
 

@@ -1,7 +1,7 @@
 /** Resolves the message with which clients identify an existing invocation. */
 
 import { type InvocationId, parseInvocationId } from "#core/model/index";
-import { findValueProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/scope-name";
 import { type CallSubject, invocationIdOf } from "#runtime/calls/call-subject";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import type { IngressRequest } from "../http/ingress-request.ts";
@@ -43,7 +43,7 @@ export function scopeOf({ scope }: Maybe<{ scope: string }>, { exchange }: Ingre
 
 /** @throws IngressError if the scope is not a valid name */
 export function idOfSubject(subject: CallSubject): InvocationId {
-  const problem = subject.scope === undefined ? undefined : findValueProblem(subject.scope);
+  const problem = subject.scope === undefined ? undefined : findScopeNameProblem(subject.scope);
   if (problem === undefined) return invocationIdOf(subject);
   throw invalidArgument(`bad scope value: ${problem}`);
 }

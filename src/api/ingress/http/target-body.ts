@@ -1,5 +1,5 @@
 import { decodeText } from "#base/decode-text";
-import { findValueProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/scope-name";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import { type ResultSubject, subjectOf, subjectOfId } from "./attach.ts";
 
@@ -38,7 +38,7 @@ export function parseTargetBody(body: Uint8Array): ResultSubject {
 
 function scopeOf(fields: Fields): string | undefined {
   const scope = fields.optionalText("scope");
-  const reason = scope === undefined ? undefined : findValueProblem(scope);
+  const reason = scope === undefined ? undefined : findScopeNameProblem(scope);
   if (reason !== undefined) throw invalidArgument(`bad scope value: ${reason}`);
   return scope;
 }

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { Cause, StateCounts } from "#core/api-types/lists";
+import type { ProblemCause, StateCounts } from "#core/api-types/lists";
 import { printWord, type State } from "#core/filter-words/index";
 import { quote } from "../engine/query-engine.ts";
 import { IS_RUN } from "./conditions.ts";
@@ -33,7 +33,7 @@ export interface Known {
 export async function findCauses(
   source: RowSource,
   { counts, removed, hour }: Known,
-): Promise<readonly Cause[]> {
+): Promise<readonly ProblemCause[]> {
   // The histogram counts everything older than the hour in the minute before that hour.
   const minutes = `histogram(greatest(epoch_ms(since) // ${MINUTE_MS}, ${hour.first - 1}))`;
   const grouped = `count(*) AS count, epoch_ms(min(last)) AS first, epoch_ms(max(last)) AS last,
@@ -162,7 +162,7 @@ async function withHolders(
   });
 }
 
-function urgencyOf({ state }: Cause): number {
+function urgencyOf({ state }: ProblemCause): number {
   return ORDER.indexOf(state);
 }
 
@@ -182,9 +182,9 @@ function historyOf(row: Row, hour: Steps): readonly number[] {
   return (row["state"] === "failed" ? counts : counts.map((count) => (sum += count))).slice(1);
 }
 
-function causeOf(row: Row, hour: Steps): Cause {
+function causeOf(row: Row, hour: Steps): ProblemCause {
   // The queries return only these states.
-  const state = row["state"] as Cause["state"];
+  const state = row["state"] as ProblemCause["state"];
   const service = String(row["service"]);
   const handler = textOrNull(row["handler"]);
   const key = textOrNull(row["service_key"]);

@@ -1,11 +1,11 @@
 import {
-  type IdsQuestion,
-  type Moment,
-  type Pattern,
-  type Term,
+  type FilterTerm,
+  type FilterTime,
+  type FilterWaitKind,
+  type InvocationIdsQuery,
   type TextField,
+  type TextPattern,
   UNFINISHED,
-  type Wait,
 } from "#core/filter-words/index";
 import { invocationIdToBytes, parseInvocationId } from "#core/model/index";
 import { AWAITED } from "#runtime/partition/feed/sql-index-source";
@@ -36,7 +36,7 @@ const CONTAINED: Readonly<Partial<Record<TextField, readonly string[]>>> = {
  * ids contain them by chance.
  */
 const PART_OF_ID = /^(?!\d+$)\w{7,}$/;
-const WAITS: Readonly<Record<Wait, string>> = {
+const WAITS: Readonly<Record<FilterWaitKind, string>> = {
   lock: "status = 'pending'",
   time: "status = 'scheduled'",
   signal: awaits(AWAITED.awakeable | AWAITED.namedSignal),
@@ -63,7 +63,7 @@ export const IS_RUN = "answered_by IS NULL";
 
 /** Returns the SQL condition that selects the invocations of a bulk operation. */
 export function conditionOfOperation(
-  { terms, onlyRuns }: Pick<IdsQuestion, "terms" | "onlyRuns">,
+  { terms, onlyRuns }: Pick<InvocationIdsQuery, "terms" | "onlyRuns">,
   { table, found }: Pick<RowSource, "table" | "found">,
 ): string {
   const matches = conditionOn(terms, found);
@@ -75,10 +75,10 @@ export function conditionOfOperation(
 /**
  * For each term that searches payloads, a statement that selects the `payload_key` of its matches.
  */
-export type FoundKeys = ReadonlyMap<Term, string>;
+export type FoundKeys = ReadonlyMap<FilterTerm, string>;
 
 /** Translates filter terms into an SQL condition on the index. */
-export function conditionOn(terms: readonly Term[], found?: FoundKeys): string {
+export function conditionOn(terms: readonly FilterTerm[], found?: FoundKeys): string {
   if (terms.length === 0) return "true";
   return terms
     .map((term) => {
@@ -89,7 +89,7 @@ export function conditionOn(terms: readonly Term[], found?: FoundKeys): string {
     .join(" AND ");
 }
 
-function conditionOf(term: Term, found: string | undefined): string {
+function conditionOf(term: FilterTerm, found: string | undefined): string {
   switch (term.field) {
     case "state":
       return `state IN (${term.values.map(quote).join(", ")})`;
@@ -110,7 +110,7 @@ function conditionOf(term: Term, found: string | undefined): string {
   }
 }
 
-function matches(field: TextField, pattern: Pattern): readonly string[] {
+function matches(field: TextField, pattern: TextPattern): readonly string[] {
   const { parts } = pattern;
   const exact = EXACT[field] ?? [];
   const [whole = ""] = parts;
@@ -134,12 +134,12 @@ function equals(column: string, text: string): string {
 }
 
 /** Returns the condition that a column contains a pattern, in the same case. */
-export function containsAsTyped(column: string, { parts }: Pattern): string {
+export function containsAsTyped(column: string, { parts }: TextPattern): string {
   return fitsSql(column, ["", ...parts, ""]);
 }
 
 /** Returns the condition that a column contains a pattern, ignoring case. */
-function containsSql(column: string, pattern: Pattern): string {
+function containsSql(column: string, pattern: TextPattern): string {
   const [whole = "", ...others] = pattern.parts;
   if (others.length > 0) {
     return fitsSql(
@@ -155,7 +155,7 @@ function containsSql(column: string, pattern: Pattern): string {
   return `CASE WHEN ${asTyped} THEN true ELSE ${inAnyCase} END`;
 }
 
-function timeOf(moment: Moment): string {
+function timeOf(moment: FilterTime): string {
   if ("time" in moment) return `TIMESTAMPTZ ${quote(moment.time)}`;
   return timeBefore(moment.agoMs);
 }

@@ -1,5 +1,5 @@
 import type { InvocationGroups, ShortInvocation } from "#core/api-types/lists";
-import type { GroupsQuestion } from "#core/filter-words/index";
+import type { InvocationGroupsQuery } from "#core/filter-words/index";
 import { quote } from "../engine/query-engine.ts";
 import { conditionOfOperation } from "./conditions.ts";
 import { factsSql, lineOf } from "./invocation-line.ts";
@@ -14,7 +14,7 @@ const SHORT = ["id", "state", "service", "key", "handler", "scope", "created_at"
  */
 export async function groupInvocations(
   source: RowSource,
-  question: GroupsQuestion,
+  question: InvocationGroupsQuery,
 ): Promise<Omit<InvocationGroups, "indexing">> {
   const rows = await source.read(`
     SELECT status::VARCHAR AS status,

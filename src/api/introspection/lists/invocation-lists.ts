@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Indexing } from "#core/api-types/lists";
-import type { Question, Term, UsualQuestion } from "#core/filter-words/index";
+import type { IndexProgress } from "#core/api-types/lists";
+import type { FilterTerm, IndexQuery, UsualRunQuery } from "#core/filter-words/index";
 import { formatTime } from "#core/model/index";
 import type { TokenRestrictions } from "#security/permissions/limits";
 import type { EngineConnection } from "../engine/engine-connection.ts";
@@ -81,7 +81,7 @@ interface Lane {
 }
 
 /** The queries that run on a pooled connection. */
-type ListsQuestion = Exclude<Question, UsualQuestion>;
+type ListsQuestion = Exclude<IndexQuery, UsualRunQuery>;
 
 /**
  * Answers the list queries of the console and the CLI from the SQL index, a few at a time. It runs
@@ -110,7 +110,11 @@ export class InvocationLists {
   }
 
   /** Resolves with JSON. */
-  async answer(question: Question, facts: QuestionFacts, signal: AbortSignal): Promise<Uint8Array> {
+  async answer(
+    question: IndexQuery,
+    facts: QuestionFacts,
+    signal: AbortSignal,
+  ): Promise<Uint8Array> {
     if (question.kind === "usual") {
       return this.#encode(await unlessAborted(this.#usualRuns.answer(question), signal));
     }
@@ -130,7 +134,7 @@ export class InvocationLists {
   }
 
   /** Takes a connection from the pool, preferably one that has already searched for these terms. */
-  async #takeLane(terms: readonly Term[]): Promise<Lane> {
+  async #takeLane(terms: readonly FilterTerm[]): Promise<Lane> {
     const known = this.#freeLanes.findIndex(({ search }) => search.knows(terms));
     const [free] = this.#freeLanes.splice(known, 1);
     if (free !== undefined) return free;
@@ -241,11 +245,11 @@ export class InvocationLists {
    * Returns the indexing progress. The index counts all invocations, so a restricted token gets a
    * count of 0.
    */
-  #indexing(part: number, limits: TokenRestrictions | undefined): Indexing {
+  #indexing(part: number, limits: TokenRestrictions | undefined): IndexProgress {
     return { part, invocations: limits === undefined ? this.#options.sqlIndex.progress.rows : 0 };
   }
 
-  #print(answer: object, indexing: Indexing | null): Answer {
+  #print(answer: object, indexing: IndexProgress | null): Answer {
     const bytes = this.#encode({ as_of: formatTime(Date.now()), indexing, ...answer });
     return { bytes, isWhole: indexing === null };
   }

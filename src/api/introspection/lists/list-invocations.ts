@@ -1,5 +1,10 @@
-import type { IdPage, InvocationList, OverTime } from "#core/api-types/lists";
-import type { IdsQuestion, ListQuestion, Sort, Term } from "#core/filter-words/index";
+import type { CountSeries, IdPage, InvocationList } from "#core/api-types/lists";
+import type {
+  FilterTerm,
+  InvocationIdsQuery,
+  InvocationListQuery,
+  Sort,
+} from "#core/filter-words/index";
 import { QueryError } from "../query-error.ts";
 import { conditionOfOperation, conditionOn } from "./conditions.ts";
 import { factsSql, lineOf } from "./invocation-line.ts";
@@ -33,7 +38,7 @@ const CURSOR = /^(-?\d{1,19})\.(\d{1,20})(?:\.(\d{1,15}))?$/;
 /** Returns a page of the invocations that match the filter, with counts over all matches. */
 export async function listInvocations(
   source: RowSource,
-  question: ListQuestion,
+  question: InvocationListQuery,
 ): Promise<Omit<InvocationList, "as_of" | "indexing">> {
   const { terms, sort, after, limit } = question;
   const atMs = momentOf(after);
@@ -64,7 +69,7 @@ function hasSearch({ found }: RowSource): boolean {
 /** Reads a page, plus an extra row that shows whether more follow. */
 function readPage(
   source: RowSource,
-  { terms, sort, after, limit }: ListQuestion,
+  { terms, sort, after, limit }: InvocationListQuery,
   { atMs, bound }: { readonly atMs: number; readonly bound: string },
 ): Promise<readonly Row[]> {
   const [value, order] = orderOf(sort, atMs);
@@ -83,7 +88,7 @@ function readPage(
  * Returns a condition on `created_at` that covers the newest histogram bars with at least `count`
  * matches.
  */
-function boundOfNewest(bars: OverTime | null, count: number): string | undefined {
+function boundOfNewest(bars: CountSeries | null, count: number): string | undefined {
   if (bars === null) return undefined;
   let sum = 0;
   const bar = bars.counts.findLastIndex((each) => {
@@ -100,7 +105,7 @@ function boundOfNewest(bars: OverTime | null, count: number): string | undefined
  */
 async function countMatches(
   source: RowSource,
-  terms: readonly Term[],
+  terms: readonly FilterTerm[],
 ): Promise<Pick<InvocationList, "count" | "states" | "over_time">> {
   const { state: ofState = [], other = [] } = Object.groupBy(terms, ({ field }) =>
     field === "state" ? "state" : "other",
@@ -139,7 +144,7 @@ async function countMatches(
  */
 export async function listIds(
   source: RowSource,
-  { after, limit, ...question }: IdsQuestion,
+  { after, limit, ...question }: InvocationIdsQuery,
 ): Promise<IdPage> {
   const behind = after === undefined ? "true" : conditionBehind("oldest", after);
   const rows = await source.read(`

@@ -1,6 +1,6 @@
 /** The reasons that a client gets when the index has no inputs and results to search. */
 import type { InvocationList } from "#core/api-types/lists";
-import { isPayloadField, type Term } from "#core/filter-words/index";
+import { type FilterTerm, isPayloadField } from "#core/filter-words/index";
 import { QueryError } from "../query-error.ts";
 
 const REASONS = {
@@ -17,7 +17,7 @@ export type NotSearched = keyof typeof REASONS;
  *
  * @throws QueryError
  */
-export function refuseUnsearched(terms: readonly Term[], why: NotSearched | undefined): void {
+export function refuseUnsearched(terms: readonly FilterTerm[], why: NotSearched | undefined): void {
   if (why === undefined) return;
   const term = terms.find(
     ({ field, isNot }) => isPayloadField(field) && (isNot || field !== "contains"),
@@ -32,7 +32,7 @@ export function refuseUnsearched(terms: readonly Term[], why: NotSearched | unde
 }
 
 export function searchFacts(
-  terms: readonly Term[],
+  terms: readonly FilterTerm[],
   why: NotSearched | undefined,
 ): Pick<InvocationList, "searches_payloads" | "search_notice"> {
   if (why === undefined) return { searches_payloads: true };

@@ -1,8 +1,8 @@
 import {
+  type FilterTerm,
   isPayloadField,
-  type Pattern,
   type PayloadField,
-  type Term,
+  type TextPattern,
 } from "#core/filter-words/index";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
@@ -23,11 +23,11 @@ const COLUMNS: Readonly<Record<PayloadField, readonly string[]>> = {
 interface Wanted {
   readonly columns: readonly string[];
   /** The patterns, in lower case. Any of them may match. */
-  readonly patterns: readonly Pattern[];
+  readonly patterns: readonly TextPattern[];
 }
 
 interface Found {
-  readonly term: Term;
+  readonly term: FilterTerm;
   /** A statement that selects the keys of the matching payloads. */
   readonly keys: string;
   readonly keyCount: number;
@@ -54,12 +54,12 @@ export class PayloadSearch {
   }
 
   /** True if it has searched for one of these terms before. */
-  knows(terms: readonly Term[]): boolean {
+  knows(terms: readonly FilterTerm[]): boolean {
     return searchedIn(terms).some(({ wanted }) => this.#searches.has(JSON.stringify(wanted)));
   }
 
   /** Runs the search for each payload term once, for use by all statements of a query. */
-  async find(terms: readonly Term[], place: PayloadPlace): Promise<FoundKeys> {
+  async find(terms: readonly FilterTerm[], place: PayloadPlace): Promise<FoundKeys> {
     const searched = searchedIn(terms);
     const used = new Set(searched.map(({ wanted }) => JSON.stringify(wanted)));
     await this.#makeRoom(used, place);
@@ -144,15 +144,15 @@ function narrowed(found: readonly Found[]): FoundKeys {
   );
 }
 
-function searchedIn(terms: readonly Term[]) {
+function searchedIn(terms: readonly FilterTerm[]) {
   return terms.flatMap((term) =>
     "values" in term && isPayloadField(term.field)
-      ? [{ term, wanted: wantedBy(term.field, term.values as readonly Pattern[]) }]
+      ? [{ term, wanted: wantedBy(term.field, term.values as readonly TextPattern[]) }]
       : [],
   );
 }
 
-function wantedBy(field: PayloadField, patterns: readonly Pattern[]): Wanted {
+function wantedBy(field: PayloadField, patterns: readonly TextPattern[]): Wanted {
   const lowered = patterns.map(({ parts }) => ({ parts: parts.map(inOneCase) }));
   return { columns: COLUMNS[field], patterns: lowered };
 }

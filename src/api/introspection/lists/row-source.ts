@@ -1,4 +1,4 @@
-import type { State, Term } from "#core/filter-words/index";
+import type { FilterTerm, State } from "#core/filter-words/index";
 import { formatTime } from "#core/model/index";
 import type { StateChange } from "../sql-index/state-marks.ts";
 
@@ -15,7 +15,7 @@ export interface RowSource {
   /** False if the table has only the invocations that are running on this node. */
   readonly isWhole: boolean;
   /** The matches of the query's terms that search payloads. */
-  readonly found?: ReadonlyMap<Term, string> | undefined;
+  readonly found?: ReadonlyMap<FilterTerm, string> | undefined;
   read(sql: string): Promise<readonly Row[]>;
   /**
    * Reads rows that only the given kind of change can alter, and caches them until such a change

@@ -1,8 +1,8 @@
 import { plural } from "#base/plural";
 import type {
+  CompletionStats,
   DeploymentUse,
   HandlerSummary,
-  Pace,
   StateCounts,
   Summary,
 } from "#core/api-types/lists";
@@ -25,7 +25,13 @@ const WINDOWS = {
   last_day: 24 * 60 * MINUTE_MS,
 } as const;
 type Window = keyof typeof WINDOWS;
-const NOTHING: Pace = { ended: 0, failed: 0, per_second: 0, median_ms: null, p95_ms: null };
+const NOTHING: CompletionStats = {
+  ended: 0,
+  failed: 0,
+  per_second: 0,
+  median_ms: null,
+  p95_ms: null,
+};
 
 /**
  * Builds the summary: the counts of all invocations, statistics per handler, and the causes of
@@ -110,7 +116,7 @@ function weightOf({ counts, last_day }: HandlerSummary): number {
   return inFlight * 1e9 + last_day.ended;
 }
 
-type Paces = ReadonlyMap<string, Pace>;
+type Paces = ReadonlyMap<string, CompletionStats>;
 
 async function readPaces(
   source: RowSource,
@@ -137,7 +143,7 @@ async function readPaces(
   };
 }
 
-function paceOf(row: Row, window: Window): Pace {
+function paceOf(row: Row, window: Window): CompletionStats {
   const { items } = row["took"] as { readonly items: readonly unknown[] };
   const ended = Number(row["ended"]);
   return {

@@ -3,7 +3,7 @@
  * bars do not shift.
  */
 
-import type { Due, Ended, OverTime } from "#core/api-types/lists";
+import type { CountSeries, DueCounts, EndedCounts } from "#core/api-types/lists";
 import { formatTime } from "#core/model/index";
 import { SLICE_MS, sliceOf } from "../sql-index/state-marks.ts";
 import { IS_RUN } from "./conditions.ts";
@@ -116,11 +116,11 @@ export async function readEnded(source: RowSource, minutes: readonly Row[], hour
   return { last_hour: endedOf(minutes, hour), last_day: endedOf(rows, day) };
 }
 
-function endedOf(rows: readonly Row[], steps: Steps): Ended {
+function endedOf(rows: readonly Row[], steps: Steps): EndedCounts {
   return { ...overTime(rows, steps), failed: spread(rows, steps, "failed") };
 }
 
-function overTime(rows: readonly Row[], steps: Steps): OverTime {
+function overTime(rows: readonly Row[], steps: Steps): CountSeries {
   const from = formatTime(steps.first * steps.stepMs);
   return { from, step_ms: steps.stepMs, counts: spread(rows, steps) };
 }
@@ -130,7 +130,11 @@ function overTime(rows: readonly Row[], steps: Steps): OverTime {
  *
  * @param hasAny false if nothing is scheduled or failing, which skips the queries
  */
-export async function readDue(source: RowSource, nowMs: number, hasAny: boolean): Promise<Due> {
+export async function readDue(
+  source: RowSource,
+  nowMs: number,
+  hasAny: boolean,
+): Promise<DueCounts> {
   const steps = { first: Math.floor(nowMs / MINUTE_MS), length: MINUTES_AHEAD, stepMs: MINUTE_MS };
   const at = "CASE state WHEN 'scheduled' THEN scheduled_start_at ELSE next_retry_at END";
   const rows = !hasAny

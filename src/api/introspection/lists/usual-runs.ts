@@ -1,6 +1,6 @@
 import { Semaphore } from "#async/semaphore";
 import type { UsualRun } from "#core/api-types/lists";
-import type { UsualQuestion } from "#core/filter-words/index";
+import type { UsualRunQuery } from "#core/filter-words/index";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import type { QueryEngine } from "../engine/query-engine.ts";
 import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
@@ -50,7 +50,7 @@ export class UsualRuns {
   }
 
   /** Returns an empty object while the index is being built. */
-  async answer(question: UsualQuestion): Promise<{ readonly usual?: UsualRun | null }> {
+  async answer(question: UsualRunQuery): Promise<{ readonly usual?: UsualRun | null }> {
     if (!this.#isReady()) return {};
     const runs = await this.#find(question);
     if (runs === undefined) return { usual: null };
@@ -62,7 +62,7 @@ export class UsualRuns {
     return this.#sqlIndex.progress.state === "ready";
   }
 
-  #find({ service, handler }: UsualQuestion): Promise<LatestRuns | undefined> {
+  #find({ service, handler }: UsualRunQuery): Promise<LatestRuns | undefined> {
     const name = JSON.stringify([service, handler]);
     const found = this.#known.get(name);
     if (found !== undefined && performance.now() < found.untilMs) return found.runs;

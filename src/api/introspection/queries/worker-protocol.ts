@@ -1,5 +1,5 @@
 import process from "node:process";
-import type { Question } from "#core/filter-words/index";
+import type { IndexQuery } from "#core/filter-words/index";
 import type { TokenRestrictions } from "#security/permissions/limits";
 import type { View } from "#security/permissions/view";
 import type { CallTargets } from "../call-targets.ts";
@@ -40,7 +40,7 @@ export type ToWorker =
   | {
       readonly kind: "question";
       readonly queryId: number;
-      readonly question: Question;
+      readonly question: IndexQuery;
       /** Identifies the client that sent the query. */
       readonly client: string;
       /** The limits of the client's token. */

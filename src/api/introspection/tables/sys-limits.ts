@@ -1,5 +1,5 @@
 /** Tables that show the usage of limits, the holders of their slots, and the calls that wait. */
-import type { AmountUse, LevelUse } from "#core/api-types/limits";
+import type { LevelUse, QuotaUsage } from "#core/api-types/limits";
 import type { LimitHolderRow, LimitWaitRow } from "#runtime/partition/index";
 import { type ColumnLine, columnsOf, table } from "../table.ts";
 
@@ -39,10 +39,10 @@ export const sysLimitLevels = table<LevelUse>({
   scan: ({ scanner }) => scanner.limitLevels(),
 });
 
-export const sysLimitAmounts = table<Named & AmountUse>({
+export const sysLimitAmounts = table<Named & QuotaUsage>({
   name: "sys_limit_amounts",
   description: "One row for each rate and each budget of a level that is in use",
-  columns: columnsOf<Named & AmountUse>([
+  columns: columnsOf<Named & QuotaUsage>([
     ...LEVEL,
     ["text kind", "rate or budget", "kind"],
     ["text name", "As the rule has it, such as 500/1m", "name"],

@@ -1,4 +1,4 @@
-import { factsOfKind, type Step } from "#core/journal/index";
+import { type Step, traitsOfStepKind } from "#core/journal/index";
 import { parseAwakeableId, partitionKeyOf } from "#core/model/index";
 import { type StepRow, scanSteps } from "../step-rows.ts";
 import { columnsOf, PARTITION_KEY, table } from "../table.ts";
@@ -46,7 +46,7 @@ export const sysStep = table<StepRow>({
 });
 
 function hasKey({ kind, name }: Step): boolean {
-  if (factsOfKind(kind).state !== undefined) return true;
+  if (traitsOfStepKind(kind).state !== undefined) return true;
   return kind !== "run" && name !== "" && parseAwakeableId(name).ok;
 }
 

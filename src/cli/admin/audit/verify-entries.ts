@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import type { Command } from "commander";
 import { encodingOf } from "#base/decode-text";
 import { errorMessage } from "#base/error-message";
-import type { AuditHead, AuditPlace, AuditRow } from "#core/api-types/audit";
+import type { AuditHead, AuditPosition, AuditRow } from "#core/api-types/audit";
 import { ChainCheck, type KnownPlace } from "#security/audit/verify-chain";
 import { adminCommand, type Run, runs } from "../../command.ts";
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
@@ -75,7 +75,7 @@ async function checkCluster(
   for (let tries = 1; ; tries++) {
     const { start, end } = await run.client.call<AuditHead>("/stet/audit/head");
     const check = new ChainCheck(known);
-    let atEnd: AuditPlace | undefined;
+    let atEnd: AuditPosition | undefined;
     for await (const lines of readLines(run.client, {})) {
       for (const line of lines) {
         check.add(line);

@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import process from "node:process";
 import type { Command } from "commander";
 import { backoffMs } from "#async/backoff";
-import type { CallBody, Called, InvocationOutcome } from "#core/api-types/views";
+import type { CallAcceptedReply, CallBody, InvocationOutcome } from "#core/api-types/views";
 import { adminCommand, type Run, runs } from "../../command.ts";
 import {
   describeFailure,
@@ -48,7 +48,10 @@ export function callCommand(): Command {
     const { output } = run.options;
     if (isSent && output !== undefined) throw usageError("--output needs a call that waits");
     const body = await bodyOf(run, isSent);
-    const called = await run.client.call<Called>("/stet/invocations", { method: "POST", body });
+    const called = await run.client.call<CallAcceptedReply>("/stet/invocations", {
+      method: "POST",
+      body,
+    });
     const { id } = called;
     if (!called.is_new) run.note(`${id} was there already: nothing new has started`);
     if (isSent) return void run.report(called, id);

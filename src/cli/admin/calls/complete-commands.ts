@@ -5,7 +5,7 @@
 
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { CompleteBody, Completed, InvocationView } from "#core/api-types/views";
+import type { CompleteBody, CompleteReply, InvocationView } from "#core/api-types/views";
 import { parseAwakeableId } from "#core/model/index";
 import { changingCommand, type Run, runs } from "../../command.ts";
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
@@ -80,7 +80,7 @@ async function complete(run: CompleteRun, verb: string, result: CompleteBody): P
   const question = `${verb} ${nameOf(named)}? This cannot be undone.`;
   if (!(await run.agreeTo({ id, ...body }, plan, question))) return;
   const path = urlPath`/stet/invocations/${id}/complete`;
-  const { completed } = await run.client.call<Completed>(path, { method: "POST", body });
+  const { completed } = await run.client.call<CompleteReply>(path, { method: "POST", body });
   const [kind, name] = Object.entries(completed)[0] ?? [];
   const done = result.failure === undefined ? "resolved" : "rejected";
   run.report({ id, completed }, inScope(`The ${kind} ${name} is ${done}`, view.scope));

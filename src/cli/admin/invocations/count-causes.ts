@@ -1,6 +1,6 @@
 /** Summarizes by cause the invocations that a command is about to change. */
 
-import type { Cause, InvocationList, Summary } from "#core/api-types/lists";
+import type { InvocationList, ProblemCause, Summary } from "#core/api-types/lists";
 import { STATES } from "#core/filter-words/index";
 import type { Run } from "../../command.ts";
 
@@ -39,11 +39,11 @@ export async function countByCause(run: Run, show: string): Promise<string> {
   return `\n\n${run.table(["COUNT", "STATUS", "TARGET", "CAUSE"], sorted)}`;
 }
 
-function targetOf({ service, key, handler }: Cause): string {
+function targetOf({ service, key, handler }: ProblemCause): string {
   return `${service}/${key ?? handler ?? "*"}`;
 }
 
-function reasonOf({ state, step, message, handler }: Cause): string {
+function reasonOf({ state, step, message, handler }: ProblemCause): string {
   if (state === "queued") return `behind ${handler ?? "the holder of the key"}`;
   return [step, message].filter((part) => part !== null).join(": ");
 }

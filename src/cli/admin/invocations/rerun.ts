@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { Rerun, RerunBody } from "#core/api-types/views";
+import type { RerunBody, RerunReply } from "#core/api-types/views";
 import { changingCommand, runs } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { givenInput } from "../calls/given-payloads.ts";
@@ -50,7 +50,7 @@ export function rerunCommand(): Command {
     const plan = () => `${name} runs again as a new invocation. ${describe(run.options)}`;
     if (!(await run.agreeTo({ id, ...body }, plan, `Run ${id} again?`))) return;
     const path = urlPath`/stet/invocations/${id}/rerun`;
-    const made = await run.client.call<Rerun>(path, { method: "POST", body });
+    const made = await run.client.call<RerunReply>(path, { method: "POST", body });
     run.report({ id: made.id, restarted_from: id }, made.id);
   });
 }

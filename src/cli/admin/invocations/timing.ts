@@ -3,19 +3,19 @@
 import type { Command } from "commander";
 import { formatElapsed } from "#base/elapsed";
 import { urlPath } from "#base/url-path";
-import type { HandlerSteps, InvocationView, SpentOn, TimingView } from "#core/api-types/views";
+import type { HandlerSteps, InvocationView, TimeCategory, TimingView } from "#core/api-types/views";
 import { runs, watchedCommand } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { withScope } from "../scope-option.ts";
 import { findInvocation, SUBJECT } from "./describe-invocation.ts";
 
-const WORDS: Readonly<Partial<Record<SpentOn, string>>> = {
+const WORDS: Readonly<Partial<Record<TimeCategory, string>>> = {
   "get-promise": "promise",
   queue: "in the queue",
   between: "between steps",
 };
 
-function nameOf({ kind, name }: { readonly kind: SpentOn; readonly name: string }): string {
+function nameOf({ kind, name }: { readonly kind: TimeCategory; readonly name: string }): string {
   if (kind === "signal" && name === "") return "awakeable";
   return `${WORDS[kind] ?? kind} ${name}`.trim();
 }

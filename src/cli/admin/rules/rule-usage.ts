@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { AmountUse, LevelUse, LimitUsage } from "#core/api-types/limits";
+import type { LevelUse, LimitUsage, QuotaUsage } from "#core/api-types/limits";
 import { unhashPath } from "#core/model/rule-pattern";
 import { runs, watchedCommand } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
@@ -62,6 +62,6 @@ function lackOf({ cause, back_off, resets_at }: LevelUse): string | undefined {
   return resets_at ? `${lack === "budget" ? "" : `${lack}, `}budget until ${resets_at}` : lack;
 }
 
-function describeAmount({ kind, name, used }: AmountUse): string {
+function describeAmount({ kind, name, used }: QuotaUsage): string {
   return `${used} of the ${kind} ${name}`;
 }

@@ -1,7 +1,11 @@
 import { type Command, Option } from "commander";
 import { readJsonText } from "#base/json-text";
 import { urlPath } from "#base/url-path";
-import type { JointChange, ScheduleReply, Triggered } from "#core/api-types/schedules";
+import type {
+  BulkScheduleChange,
+  ScheduleReply,
+  TriggerScheduleReply,
+} from "#core/api-types/schedules";
 import {
   adminCommand,
   changingCommand,
@@ -251,7 +255,7 @@ function pauseCommand(verb: "pause" | "resume", description: string): Command {
 async function pauseMany(run: Run<PauseOptions>, verb: "pause" | "resume"): Promise<void> {
   const { set } = run.options;
   const path = `/stet/${verb}-schedules`;
-  const reply = await run.client.call<JointChange>(path, { method: "POST", query: { set } });
+  const reply = await run.client.call<BulkScheduleChange>(path, { method: "POST", query: { set } });
   const { changed, left_paused: left } = reply;
   run.report(reply, () => {
     const count = `${changed.length === 1 ? "1 schedule is" : `${changed.length} schedules are`}`;
@@ -271,7 +275,7 @@ function triggerCommand(): Command {
     const [name = ""] = run.parameters;
     await run.confirmHere(`Call what the schedule ${name} calls, now.`);
     const path = `${pathOf(name)}/trigger`;
-    const reply = await run.client.call<Triggered>(path, {
+    const reply = await run.client.call<TriggerScheduleReply>(path, {
       method: "POST",
     });
     run.report(reply, reply.invocation_id ?? "The call starts when the previous one has ended");

@@ -5,7 +5,7 @@ import type { ExpiryForecast } from "#core/api-types/expiry";
 import { printReports, type ServiceReply } from "#core/api-types/registry";
 import { POLICY_FIELDS } from "#core/model/flow-metadata";
 import { SERVICE_SETTINGS } from "#core/model/index";
-import { LASTING_SETTINGS } from "#core/model/object-settings";
+import { PERSISTENT_SETTINGS } from "#core/model/object-settings";
 import { adminCommand, changingCommand, commandGroup, type Run, runs } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
@@ -33,7 +33,7 @@ export function serviceConfigCommands(): Command {
     patch.addOption(choices === undefined ? option : option.choices(choices));
   }
   const withdraw = new Option("--withdraw <setting...>", "follow the service's metadata again");
-  patch.addOption(withdraw.choices(LASTING_SETTINGS));
+  patch.addOption(withdraw.choices(PERSISTENT_SETTINGS));
   const about = "settings of a service; registering it again resets all but those of expiry";
   return commandGroup("config", about, [
     runs(view, async (run) => {
@@ -99,7 +99,7 @@ async function applyChanges(
   const body = { ...Object.fromEntries(changes), ...(withdraw.length > 0 && { withdraw }) };
   const path = urlPath`/services/${service.name}`;
   const dryRun = { method: "PATCH", body: { ...body, dry_run: true } } as const;
-  const plan = ["withdraw", ...LASTING_SETTINGS].some((name) => name in body)
+  const plan = ["withdraw", ...PERSISTENT_SETTINGS].some((name) => name in body)
     ? await run.client.call<{ readonly expiry?: ExpiryForecast[] }>(path, dryRun)
     : {};
   const { expiry, warning } = await foresee(run, plan.expiry);

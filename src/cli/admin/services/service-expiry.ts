@@ -4,7 +4,7 @@ import { isSegment, urlPath } from "#base/url-path";
 import { describeForecast, type ExpiryForecast, finishForecast } from "#core/api-types/expiry";
 import type { ServiceReply } from "#core/api-types/registry";
 import type { ObjectView } from "#core/api-types/views";
-import { LASTING_SETTINGS, OBJECT_METADATA } from "#core/model/object-settings";
+import { OBJECT_METADATA, PERSISTENT_SETTINGS } from "#core/model/object-settings";
 import { adminCommand, type Run, runs } from "../../command.ts";
 import { readService } from "../registry.ts";
 
@@ -61,7 +61,7 @@ export async function foresee(run: Run, firstPages: readonly ExpiryForecast[] | 
  * those settings that an operator has set.
  */
 export function noteLasting(run: Run, service: ServiceReply): void {
-  for (const name of LASTING_SETTINGS) {
+  for (const name of PERSISTENT_SETTINGS) {
     if (typeof service[name] !== "string") continue;
     run.note(
       `${service.name} keeps the setting ${name} = "${service[name]}" through all deployments. ` +

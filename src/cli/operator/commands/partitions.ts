@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import type { PartitionsReply } from "#cluster";
-import type { Verified, VerifiedPartition } from "#core/api-types/operators";
+import type { VerifiedPartition, VerifyPartitionsReply } from "#core/api-types/operators";
 import { operatorCommand, type Run, runs, withRequestTimeout } from "../../command.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { choosePartitions } from "../cluster-facts.ts";
@@ -71,7 +71,7 @@ export async function verifyPartitions(
   await Promise.all(
     alive.map(async (node) => {
       const reply = await cluster
-        .call<Verified>("partitions.verify", { partitionIds }, node)
+        .call<VerifyPartitionsReply>("partitions.verify", { partitionIds }, node)
         .catch(() => ({ partitions: [] }));
       for (const row of reply.partitions) verified.set(row.partitionId, row);
     }),

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { formatDuration } from "#base/duration";
 import { plural } from "#base/plural";
 import type { RestoreReply } from "#core/api-types/operators";
-import type { ReleaseReply } from "#core/api-types/server";
+import type { ClusterResumeReply } from "#core/api-types/server";
 import { describePause } from "#core/cluster-status/index";
 import { describeOrigin } from "../../backup/describe-backups.ts";
 import { readPresent } from "../../backup/moments.ts";
@@ -54,23 +54,23 @@ export function releaseCommand(): Command {
   });
 }
 
-async function release(run: Run): Promise<ReleaseReply> {
+async function release(run: Run): Promise<ClusterResumeReply> {
   const { parameters: services, cluster } = run;
   const who = services.length === 0 ? "the restored cluster" : services.join(", ");
   await run.confirmHere(
     `Let ${who} work: invocations, timers and messages go on, and call handlers. ` +
       '"--dry-run" shows first what the restore has lost.',
   );
-  if (services.length === 0) return cluster.call<ReleaseReply>("cluster.release");
-  return cluster.call<ReleaseReply>("cluster.releaseServices", { services });
+  if (services.length === 0) return cluster.call<ClusterResumeReply>("cluster.release");
+  return cluster.call<ClusterResumeReply>("cluster.releaseServices", { services });
 }
 
 /**
  * Fetches which services are still paused. Returns an empty reply if the server's version cannot
  * report that.
  */
-function findHeld({ cluster }: Run): Promise<ReleaseReply> {
-  return cluster.call<ReleaseReply>("cluster.held").catch((error: OperatorError) => {
+function findHeld({ cluster }: Run): Promise<ClusterResumeReply> {
+  return cluster.call<ClusterResumeReply>("cluster.held").catch((error: OperatorError) => {
     if (error.code !== "NOT_SUPPORTED") throw error;
     return {};
   });
@@ -98,7 +98,7 @@ async function findLost(run: Run): Promise<RestoreReply | undefined> {
   }
 }
 
-function outcomeOf({ wasPaused, pause }: ReleaseReply): string {
+function outcomeOf({ wasPaused, pause }: ClusterResumeReply): string {
   if (pause !== undefined) return "The resumed services work now; the cluster stays paused.";
   return wasPaused ? "The cluster works now." : "The cluster was not paused: nothing to do.";
 }

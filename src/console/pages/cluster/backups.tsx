@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import type { ArchiveStatus, BackupFacts, BackupStatus } from "#core/api-types/backups";
+import type { ArchiveStatus, BackupStatus, ClusterBackupInfo } from "#core/api-types/backups";
 import { counted, formatAge, formatBytes } from "../../model/format.ts";
 import { Ago, Time } from "../../parts/time.tsx";
 
@@ -7,7 +7,7 @@ import { Ago, Time } from "../../parts/time.tsx";
  * Shows the last backup, the state of the log archive, and the backup that the cluster was restored
  * from.
  */
-export function Backups({ backups, restoredFrom }: BackupFacts) {
+export function Backups({ backups, restoredFrom }: ClusterBackupInfo) {
   return (
     <section class="sheet detail">
       <h2>Backups</h2>

@@ -1,6 +1,6 @@
 import { plural } from "#base/plural";
 import type { ClusterNode, ClusterOverview, Partition } from "#core/api-types/server";
-import { groupByMachine, haveNeighbours } from "#core/cluster-status/group-machines";
+import { groupByMachine, hasSharedMachine } from "#core/cluster-status/group-machines";
 import { describePause } from "#core/cluster-status/pause-view";
 import { getCluster } from "../../api/cluster.ts";
 import { useResource } from "../../frame/resource.ts";
@@ -95,7 +95,7 @@ export function describeCluster({ nodes, outages, weaknesses, pause }: ClusterOv
 function Hosts({ nodes, partitions, answeredBy }: ClusterOverview) {
   const machines = groupByMachine(nodes);
   const facts = { partitions, answeredBy };
-  if (!haveNeighbours(machines)) return <HostTable kind="node" hosts={machines} {...facts} />;
+  if (!hasSharedMachine(machines)) return <HostTable kind="node" hosts={machines} {...facts} />;
   const single = machines.flatMap((machine) =>
     machine.nodes.map((node) => ({ name: node.nodeName, nodes: [node] })),
   );

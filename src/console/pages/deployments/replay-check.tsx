@@ -5,7 +5,7 @@ import {
   type ReplayProblem,
   type ReplayReport,
 } from "#core/api-types/replay-check";
-import { factsOfKind } from "#core/journal/step-kinds";
+import { traitsOfStepKind } from "#core/journal/step-kinds";
 import { type ReplayedCode, replayCalls } from "../../api/services.ts";
 import { to } from "../../frame/place.ts";
 import { counted, shortId, visible } from "../../model/format.ts";
@@ -117,5 +117,5 @@ function pathOf({ kind, example }: ReplayProblem): readonly string[] {
 }
 
 function wordsOf({ kind, name }: ReplayedStep): string {
-  return `${factsOfKind(kind).word ?? kind} ${visible(name)}`.trim();
+  return `${traitsOfStepKind(kind).word ?? kind} ${visible(name)}`.trim();
 }

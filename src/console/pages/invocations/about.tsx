@@ -1,13 +1,13 @@
 import { Fragment } from "preact";
-import type { About as AboutRow } from "#core/api-types/lists";
-import { findText, type Pattern, printWord } from "#core/filter-words/index";
+import type { PayloadSummary as AboutRow } from "#core/api-types/lists";
+import { findText, printWord, type TextPattern } from "#core/filter-words/index";
 import { to } from "../../frame/place.ts";
 import { oneLine } from "../../model/format.ts";
 import { type Pair, pairsOf } from "../../model/payload-pairs.ts";
 
 /** Props with the search patterns to highlight. */
 export interface Searched {
-  readonly searched?: readonly Pattern[] | undefined;
+  readonly searched?: readonly TextPattern[] | undefined;
 }
 
 /** Shows user-supplied text with the search matches highlighted. */

@@ -1,7 +1,7 @@
 import { useEffect } from "preact/hooks";
 import type { ListedInvocation } from "#core/api-types/lists";
 import type { InvocationView } from "#core/api-types/views";
-import type { Pattern } from "#core/filter-words/index";
+import type { TextPattern } from "#core/filter-words/index";
 import { glimpseRun, type RunGlimpse } from "../../api/run-glimpse.ts";
 import { show, to } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
@@ -20,7 +20,7 @@ interface RunPreviewProps {
   readonly id: string;
   /** The run's row, or undefined if the list no longer contains the run. */
   readonly row: ListedInvocation | undefined;
-  readonly searched: readonly Pattern[];
+  readonly searched: readonly TextPattern[];
   readonly seesPayloads: boolean;
 }
 

@@ -1,4 +1,4 @@
-import type { AmountUse, LevelUse, LimitUsage } from "#core/api-types/limits";
+import type { LevelUse, LimitUsage, QuotaUsage } from "#core/api-types/limits";
 import { unhashPath } from "#core/model/rule-pattern";
 import type { Rule } from "../../api/limits.ts";
 import { to } from "../../frame/place.ts";
@@ -110,7 +110,7 @@ function LevelName({ path, cause, back_off, resets_at, running, holders = [] }: 
   );
 }
 
-function amountColumn(shown: AmountUse): Column<LevelUse> {
+function amountColumn(shown: QuotaUsage): Column<LevelUse> {
   const cell = ({ amounts }: LevelUse) => {
     const own = amounts.find(({ kind, name }) => kind === shown.kind && name === shown.name);
     return own && <AmountMeter {...own} />;
@@ -118,7 +118,7 @@ function amountColumn(shown: AmountUse): Column<LevelUse> {
   return [nameOf(shown), cell, "extra"];
 }
 
-function nameOf({ kind, name }: AmountUse): string {
+function nameOf({ kind, name }: QuotaUsage): string {
   return `${kind === "rate" ? "Rate" : "Budget"} ${name}`;
 }
 
@@ -127,7 +127,7 @@ export function AmountMeter({
   used,
   count,
   of,
-}: Pick<AmountUse, "used" | "count"> & { readonly of?: string }) {
+}: Pick<QuotaUsage, "used" | "count"> & { readonly of?: string }) {
   return (
     <Meter value={used} of={count} state={used < count ? "running" : "failing"}>
       {formatCount(used)} of {of ?? formatCount(count)}

@@ -1,4 +1,4 @@
-import type { Indexing as State } from "#core/api-types/lists";
+import type { IndexProgress as State } from "#core/api-types/lists";
 import { formatCount } from "../../model/format.ts";
 
 /**

@@ -1,10 +1,10 @@
-import type { ReleaseNews } from "#core/api-types/overview";
+import type { ReleaseUpdate } from "#core/api-types/overview";
 import { to } from "../../frame/place.ts";
 import { oneLine } from "../../model/format.ts";
 import { Ago } from "../../parts/time.tsx";
 
 /** Shows a notice for each release that is running or was recently rolled back. */
-export function ReleaseNotices({ releases }: { readonly releases: readonly ReleaseNews[] }) {
+export function ReleaseNotices({ releases }: { readonly releases: readonly ReleaseUpdate[] }) {
   return releases.map(({ deployment_id: id, subject, state, percent, at, reason }) => (
     <p key={id} class="notice release-news users" data-state={STATES[state]}>
       <a href={to(["deployments", id])}>

@@ -1,7 +1,7 @@
 /** Buttons for the actions that can fix a cause of failures. */
 
 import type { OperationBody } from "#core/api-types/bulk";
-import type { Cause } from "#core/api-types/lists";
+import type { ProblemCause } from "#core/api-types/lists";
 import { changeInvocation } from "../../api/calls.ts";
 import { startOperation } from "../../api/operations.ts";
 import { show, to } from "../../frame/place.ts";
@@ -9,7 +9,7 @@ import { formatCount } from "../../model/format.ts";
 import { isCause, type Trouble } from "../../model/troubles.ts";
 import { Deed } from "../../parts/deed.tsx";
 
-function onAll(cause: Cause, body: OperationBody): () => Promise<void> {
+function onAll(cause: ProblemCause, body: OperationBody): () => Promise<void> {
   return async () => show({ operation: (await startOperation({ ...body, show: cause.show })).id });
 }
 
@@ -36,7 +36,7 @@ export function Remedy({ trouble }: { readonly trouble: Trouble }) {
 }
 
 /** Shows all actions for a cause, in the detail panel. */
-export function Remedies({ cause }: { readonly cause: Cause }) {
+export function Remedies({ cause }: { readonly cause: ProblemCause }) {
   const { state, count, held_by } = cause;
   const all = count === 1 ? "it" : `all ${formatCount(count)}`;
   const resume = onAll(cause, { verb: "resume" });

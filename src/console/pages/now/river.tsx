@@ -1,4 +1,4 @@
-import type { OverTime, Summary } from "#core/api-types/lists";
+import type { CountSeries, Summary } from "#core/api-types/lists";
 import type { Outlook } from "#core/api-types/overview";
 import { place, show, to } from "../../frame/place.ts";
 import { counted, formatCount, formatShare, oneLine } from "../../model/format.ts";
@@ -39,11 +39,11 @@ export function River({ summary, outlook }: RiverProps) {
   );
 }
 
-function timeAt({ from, step_ms }: OverTime, index: number): string {
+function timeAt({ from, step_ms }: CountSeries, index: number): string {
   return new Date(Date.parse(from) + index * step_ms).toISOString();
 }
 
-function Ticks({ of, parts }: { readonly of: OverTime; readonly parts: number }) {
+function Ticks({ of, parts }: { readonly of: CountSeries; readonly parts: number }) {
   return (
     <p class="ticks">
       {Array.from({ length: parts }, (_, part) => (
@@ -146,7 +146,7 @@ function Future({ summary: { due }, outlook }: RiverProps) {
   const { starts, retries, most } = due;
   // The summary and the outlook may start at different minutes, so shift the outlook's counts to
   // match.
-  const aligned = (other: OverTime | undefined) => {
+  const aligned = (other: CountSeries | undefined) => {
     const shift = other ? (Date.parse(starts.from) - Date.parse(other.from)) / other.step_ms : 0;
     return starts.counts.map((_, index) => other?.counts[index + shift] ?? 0);
   };

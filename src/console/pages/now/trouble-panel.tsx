@@ -1,6 +1,6 @@
 import { useSignal } from "@preact/signals";
-import type { Cause } from "#core/api-types/lists";
-import type { Change } from "#core/api-types/overview";
+import type { ProblemCause } from "#core/api-types/lists";
+import type { RecentChange } from "#core/api-types/overview";
 import { listInvocations } from "../../api/invocations.ts";
 import { markKnown } from "../../api/summary.ts";
 import { flip } from "../../frame/flip.ts";
@@ -19,7 +19,7 @@ import { linkOf, stateOf, Title } from "./trouble-list.tsx";
 
 interface TroublePanelProps {
   readonly trouble: Trouble;
-  readonly changes: readonly Change[];
+  readonly changes: readonly RecentChange[];
   readonly onMark: () => void;
 }
 
@@ -35,7 +35,7 @@ const DOES = {
   waiting: ["has lost its deployment", "have lost their deployment"],
 };
 
-function doingOf({ stalled, state, count }: Cause) {
+function doingOf({ stalled, state, count }: ProblemCause) {
   return DOES[stalled ? "stalled" : state][Number(count > 1)];
 }
 
@@ -129,7 +129,7 @@ export function TroublePanel({ trouble, changes, onMark }: TroublePanelProps) {
   );
 }
 
-function Affected({ cause: { show: words, count } }: { readonly cause: Cause }) {
+function Affected({ cause: { show: words, count } }: { readonly cause: ProblemCause }) {
   const load = (signal: AbortSignal) =>
     listInvocations({ show: words, limit: AFFECTED_SHOWN, about: true }, signal);
   const list = useResource(words, load, () => AFFECTED_EVERY_MS).state.value.value;

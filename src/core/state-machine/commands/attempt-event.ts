@@ -2,10 +2,10 @@ import { assertNever } from "#base/assert";
 import {
   type AttemptEvent,
   type AttemptFailure,
+  type DeploymentPin,
   type InvocationId,
   type InvokedStatus,
   NOTIFICATION_TYPES,
-  type Pin,
 } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
 import { complete } from "../completion.ts";
@@ -13,7 +13,7 @@ import { applyJournalCommand } from "../entries/journal-command.ts";
 import { releaseLimits } from "../flow-control/admission.ts";
 import { applyAskLimits, applyFailure } from "../flow-control/attempts.ts";
 import { reportRejection, reportStarts } from "../flow-control/returns.ts";
-import { isBeyondCancel } from "../groups/replacement.ts";
+import { mustKillReplaced } from "../groups/replacement.ts";
 import { JournalDraft } from "../journal-draft.ts";
 import { resume } from "../notifications.ts";
 import { completeWithOutput, endedByCancel } from "../output.ts";
@@ -27,7 +27,7 @@ interface Progress {
   readonly id: InvocationId;
   status: InvokedStatus;
   readonly draft: JournalDraft;
-  pin: Pin | undefined;
+  pin: DeploymentPin | undefined;
 }
 
 /**
@@ -137,7 +137,7 @@ function applyEvent(
  */
 function killsReplaced(turn: Turn, progress: Progress, event: AttemptEvent): boolean {
   if (event.kind !== "fail-attempt" && event.kind !== "pause") return false;
-  if (!isBeyondCancel(turn, current(progress), event)) return false;
+  if (!mustKillReplaced(turn, current(progress), event)) return false;
   if (event.cause !== undefined) progress.draft.appendErrorEvent(event.cause, true);
   turn.state.invocations.put(progress.id, current(progress));
   kill(turn, progress.id, { requestId: undefined });

@@ -1,18 +1,24 @@
 import { assertNever } from "#base/assert";
 import {
-  type Firing,
   formatTime,
   type InvocationId,
   isSameTiming,
   LATE_MS_MAX,
   type ScheduleDefinition,
+  type ScheduleFiring,
   type ScheduleStatus,
   unusedTriggerTime,
 } from "#core/model/index";
 import type { CommandOf, ScheduleChange } from "../command.ts";
 import { reply } from "../messages.ts";
 import type { PartitionReply, ScheduleRefusal } from "../partition-reply.ts";
-import { fire, note, putSchedule, startWaiting, withoutCallsBeyond } from "../schedules.ts";
+import {
+  fireDueTime,
+  putSchedule,
+  recordScheduleResult,
+  startWaiting,
+  withoutCallsBeyond,
+} from "../schedules.ts";
 import type { Turn } from "../turn.ts";
 
 const DIFFERS: PartitionReply = { kind: "schedule-refused", reason: "differs" };
@@ -73,7 +79,7 @@ function actOnDue(
   const firing = { dueMs: due.dueMs, cause: "time" } as const;
   if (after.pause === undefined) {
     if (!isSameTiming(before.definition.timing, after.definition.timing)) {
-      return fire(turn, id, after, firing, true);
+      return fireDueTime(turn, id, after, firing, true);
     }
     // Fire the timer immediately. More due times may have arrived since, and only the leader's plan
     // finds those.
@@ -121,15 +127,15 @@ export function applyChangeSchedule(turn: Turn, command: CommandOf<"change-sched
 
 function change(
   turn: Turn,
-  { scheduleId: id, change: asked, isStrict }: CommandOf<"change-schedule">,
+  { scheduleId: id, change: action, isStrict }: CommandOf<"change-schedule">,
   status: ScheduleStatus,
 ): PartitionReply {
-  switch (asked.kind) {
+  switch (action.kind) {
     case "delete":
       putSchedule(turn, id, status, undefined);
       return { kind: "done" };
     case "pause": {
-      const { isJoint } = asked;
+      const { isJoint } = action;
       // Pausing all schedules together does not change those that were already paused.
       if (isJoint === true && status.pause !== undefined) return { kind: "done" };
       const atMs = (isStrict && status.pause?.atMs) || turn.nowMs;
@@ -140,8 +146,8 @@ function change(
       return { kind: "done" };
     }
     case "resume": {
-      const { next, callee } = asked;
-      const noted = { ...notePause(turn, status, asked), pause: undefined, failuresInRow: 0 };
+      const { next, callee } = action;
+      const noted = { ...notePause(turn, status, action), pause: undefined, failuresInRow: 0 };
       // A schedule that is not paused keeps its next due time.
       const kept = status.pause === undefined ? status.next : next;
       const resumed = isStrict
@@ -151,13 +157,13 @@ function change(
       return { kind: "done" };
     }
     case "backfill":
-      putSchedule(turn, id, status, { ...status, backfill: asked.backfill });
+      putSchedule(turn, id, status, { ...status, backfill: action.backfill });
       return { kind: "done" };
     case "trigger":
-      if (asked.revision !== undefined && asked.revision !== status.revision) return DIFFERS;
-      return trigger(turn, id, { ...status, callee: asked.callee }, isStrict);
+      if (action.revision !== undefined && action.revision !== status.revision) return DIFFERS;
+      return trigger(turn, id, { ...status, callee: action.callee }, isStrict);
     default:
-      return assertNever(asked);
+      return assertNever(action);
   }
 }
 
@@ -173,7 +179,12 @@ function notePause(
   if (pause === undefined || missed === undefined) return status;
   const { dueMs, untilMs } = missed;
   const reason = `it was paused since ${formatTime(pause.atMs)}`;
-  return note(turn, status, { dueMs, cause: "time" }, { outcome: "skipped", reason, untilMs });
+  return recordScheduleResult(
+    turn,
+    status,
+    { dueMs, cause: "time" },
+    { outcome: "skipped", reason, untilMs },
+  );
 }
 
 /** Makes a call now, if the overlap policy allows it. */
@@ -187,7 +198,7 @@ function trigger(
   const dueMs = unusedTriggerTime(status, callee?.readForMs ?? turn.nowMs);
   if (dueMs !== (callee?.readForMs ?? dueMs)) return DIFFERS;
   const firing = { dueMs, cause: "trigger" } as const;
-  const after = fire(turn, id, status, firing, isStrict);
+  const after = fireDueTime(turn, id, status, firing, isStrict);
   putSchedule(turn, id, status, after);
   const run = after.running.find((candidate) => isSame(candidate, firing));
   if (run !== undefined) {
@@ -205,6 +216,6 @@ function refusalOf(callee: ScheduleStatus["callee"]): ScheduleRefusal {
   return callee.lacksScope === true ? "scope-required" : "invalid-call";
 }
 
-function isSame(left: Firing, right: Firing): boolean {
+function isSame(left: ScheduleFiring, right: ScheduleFiring): boolean {
   return left.dueMs === right.dueMs && left.cause === right.cause;
 }

@@ -15,8 +15,8 @@ import { releaseLock, startWaiters } from "../flow-control/admission.ts";
 import { applyTicketMessage } from "../flow-control/answers.ts";
 import { expectTicketRows } from "../flow-control/home/read-ahead.ts";
 import { leaveGroup } from "../groups/home.ts";
+import { applyGroupOrder, applyGroupResult } from "../groups/member.ts";
 import { joinInOrder } from "../groups/record-order.ts";
-import { obey, takeResult } from "../groups/member.ts";
 import { answer, send } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
 import { type OutboxMessage, receiverOf } from "../outbox-message.ts";
@@ -60,7 +60,7 @@ export function applyMessage(turn: Turn, message: OutboxMessage): void {
       leaveGroup(turn, message);
       return;
     case "group-order":
-      obey(turn, message);
+      applyGroupOrder(turn, message);
       return;
     case "call-stream":
     case "leave-stream":
@@ -105,7 +105,7 @@ function applyComplete(turn: Turn, message: OutboxMessage & { readonly kind: "co
   const { targetId, completionId, notificationType: type, result, incarnation } = message;
   const kind = "completion";
   if (type === SCHEDULE_RESULT) finishRun(turn, message);
-  else if (type === GROUP_RESULT) takeResult(turn, message);
+  else if (type === GROUP_RESULT) applyGroupResult(turn, message);
   else appendNotification(turn, targetId, { kind, type, completionId, result, incarnation });
 }
 

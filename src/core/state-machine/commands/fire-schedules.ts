@@ -1,10 +1,10 @@
 import { mayStartWaiting, type ScheduleStatus, wakeTimeOf } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
 import {
-  fire,
-  note,
+  fireDueTime,
   putSchedule,
-  type ScheduleTurn,
+  recordScheduleResult,
+  type ScheduleWakeUp,
   startWaiting,
   timerOf,
   withoutCallsBeyond,
@@ -19,7 +19,7 @@ export function applyFireSchedules(turn: Turn, { turns }: CommandOf<"fire-schedu
   for (const due of turns) applyTurn(turn, due);
 }
 
-function applyTurn(turn: Turn, due: ScheduleTurn): void {
+function applyTurn(turn: Turn, due: ScheduleWakeUp): void {
   const { scheduleId: id, incarnation, wakeMs } = due;
   const status = turn.state.schedules.get(id);
   if (status?.incarnation !== incarnation || wakeTimeOf(status) !== wakeMs) return;
@@ -35,12 +35,12 @@ function applyTurn(turn: Turn, due: ScheduleTurn): void {
  * Returns whether a plan is still valid. A record may have changed the schedule since the leader
  * read it, without changing its wake time.
  */
-function isCurrent({ revision, startsWaiting = false }: ScheduleTurn, status: ScheduleStatus) {
+function isCurrent({ revision, startsWaiting = false }: ScheduleWakeUp, status: ScheduleStatus) {
   const isSameCall = revision === undefined || revision === status.revision;
   return isSameCall && startsWaiting === mayStartWaiting(status);
 }
 
-function afterTurn(turn: Turn, due: ScheduleTurn, status: ScheduleStatus): ScheduleStatus {
+function afterTurn(turn: Turn, due: ScheduleWakeUp, status: ScheduleStatus): ScheduleStatus {
   const { scheduleId: id, callee, next, backfill, missed } = due;
   if (due.startsWaiting === true) return startWaiting(turn, id, { ...status, callee });
   let after: ScheduleStatus = { ...status, callee, next, backfill };
@@ -48,8 +48,8 @@ function afterTurn(turn: Turn, due: ScheduleTurn, status: ScheduleStatus): Sched
     const { dueMs, untilMs } = missed;
     const reason = "nobody could act on it in time";
     const firing = { dueMs, cause: "time" } as const;
-    after = note(turn, after, firing, { outcome: "missed", reason, untilMs });
+    after = recordScheduleResult(turn, after, firing, { outcome: "missed", reason, untilMs });
   }
-  for (const firing of due.firings) after = fire(turn, id, after, firing, due.isStrict);
+  for (const firing of due.firings) after = fireDueTime(turn, id, after, firing, due.isStrict);
   return withoutCallsBeyond(after);
 }

@@ -2,7 +2,7 @@ import { assertNever } from "#base/assert";
 import { NOTIFICATION_TYPES } from "#core/model/index";
 import type { CommandOf, Timer } from "../command.ts";
 import { fireClaimsTimer } from "../flow-control/claim-review.ts";
-import { enter } from "../groups/member.ts";
+import { admitOrJoinGroup } from "../groups/member.ts";
 import { wakeGroup } from "../groups/window.ts";
 import { appendNotification } from "../notifications.ts";
 import { fireStreamTimer } from "../streams/lifetime.ts";
@@ -42,7 +42,7 @@ function fire(turn: Turn, timer: Timer): void {
       if (status.metadata.executionTimeMs !== timer.timeMs) return;
       const { metadata, sinks } = status;
       const id = timer.invocationId;
-      enter(turn, { id, metadata, sinks, resumed: undefined, inboxedAtMs: undefined });
+      admitOrJoinGroup(turn, { id, metadata, sinks, resumed: undefined, inboxedAtMs: undefined });
       return;
     }
     case "claims":

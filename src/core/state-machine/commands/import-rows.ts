@@ -16,7 +16,7 @@ import type { ImportedInvocation, ImportedRow, WakingRow } from "../imported-row
 import { positionAfter } from "../journal-draft.ts";
 import { answer, reply, send } from "../messages.ts";
 import { noteChange } from "../note-change.ts";
-import { resume, startedFacts, takesNotifications } from "../notifications.ts";
+import { resume, startedFieldsOf, takesNotifications } from "../notifications.ts";
 import { afterChange, beforeChange } from "../objects/state-changes.ts";
 import { endedByCancel } from "../output.ts";
 import { isResolved } from "../resolve-future.ts";
@@ -135,7 +135,7 @@ function create(turn: Turn, row: ImportedInvocation): void {
 function extend(turn: Turn, id: InvocationId, from: number, given: readonly JournalEntry[]): void {
   const status = turn.state.invocations.get(id);
   if (status === undefined || !takesNotifications(status)) return;
-  const { journal: before } = startedFacts(status);
+  const { journal: before } = startedFieldsOf(status);
   const entries = given.slice(before.length - from);
   if (from > before.length || entries.length === 0) return;
   for (const [at, entry] of entries.entries()) {

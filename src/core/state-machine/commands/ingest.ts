@@ -1,14 +1,14 @@
 import { acceptRequest } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
-import { passOver } from "../groups/record-order.ts";
+import { skipDuplicateRecord } from "../groups/record-order.ts";
 import { keepsLineages, withRecordLineage } from "../lineage.ts";
 import { reply } from "../messages.ts";
 import {
   ALL_STREAMS,
-  floorAfter,
-  markAfter,
+  highWatermarkAfter,
+  lowWatermarkAfter,
   resumeOffsetOf,
-  standingOf,
+  streamProgressOf,
   withMark,
 } from "../producers.ts";
 import type { Turn } from "../turn.ts";
@@ -21,21 +21,22 @@ const NO_CALLER = { sink: undefined, submission: undefined };
 export function applyIngest(turn: Turn, command: CommandOf<"ingest">): void {
   const { subscriptionId, epoch, stream, requestId } = command;
   const { producers } = turn.state;
-  const standing = standingOf(producers, command);
-  if (standing === undefined) {
+  const progress = streamProgressOf(producers, command);
+  if (progress === undefined) {
     reply(turn, requestId, { kind: "fenced" });
     return;
   }
-  const { unseen, row } = standing;
+  const { unseen, row } = progress;
   const hasLineages = keepsLineages(turn.state);
   const seen = unseen.length < command.calls.length ? command.calls : [];
-  for (const call of seen) if (!unseen.includes(call)) passOver(turn, call.request);
+  for (const call of seen) if (!unseen.includes(call)) skipDuplicateRecord(turn, call.request);
   for (const call of unseen) {
     acceptRequest(turn, hasLineages ? withRecordLineage(command, call) : call.request, NO_CALLER);
   }
   const offset = unseen.at(-1)?.offset;
-  const raised = floorAfter(command, standing.floor);
-  const mark = offset === undefined ? standing.mark : markAfter(command, standing.mark, offset);
+  const raised = lowWatermarkAfter(command, progress.floor);
+  const mark =
+    offset === undefined ? progress.mark : highWatermarkAfter(command, progress.mark, offset);
   if (offset !== undefined || raised !== undefined) {
     producers.set(subscriptionId, {
       epoch,
@@ -43,13 +44,13 @@ export function applyIngest(turn: Turn, command: CommandOf<"ingest">): void {
       floors: withMark(row.floors, raised),
     });
   }
-  const floor = raised ?? standing.floor;
+  const lowWatermark = raised ?? progress.floor;
   reply(turn, requestId, {
     kind: "ingested",
     takenCount: unseen.length,
     highestOffset: mark?.offset,
-    resumeOffset: resumeOffsetOf(mark, floor?.offset),
-    ...(floor?.landmark !== undefined && { landmark: floor.landmark }),
+    resumeOffset: resumeOffsetOf(mark, lowWatermark?.offset),
+    ...(lowWatermark?.landmark !== undefined && { landmark: lowWatermark.landmark }),
     ...(stream === ALL_STREAMS && {
       streams: [...row.streams, ...row.floors].map((each) => each.stream),
     }),

@@ -2,7 +2,7 @@ import { acceptRequest } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
 import { awaitDecision } from "../flow-control/answers.ts";
 import { reply } from "../messages.ts";
-import { isEnded } from "../repeated-request.ts";
+import { replyIfEnded } from "../repeated-request.ts";
 import type { Turn } from "../turn.ts";
 
 /**
@@ -10,7 +10,7 @@ import type { Turn } from "../turn.ts";
  * ends.
  */
 export function applyInvoke(turn: Turn, command: CommandOf<"invoke">): void {
-  if (isEnded(turn, command)) return;
+  if (replyIfEnded(turn, command)) return;
   const { request, requestId, mode, submission } = command;
   const waits = mode === "call" && requestId !== undefined;
   const sink = waits

@@ -1,6 +1,6 @@
 import type { CommandOf } from "../command.ts";
 import { reply } from "../messages.ts";
-import { LISTED } from "../producers.ts";
+import { PRODUCER_LIST_ROW } from "../producers.ts";
 import type { Turn } from "../turn.ts";
 
 /**
@@ -9,9 +9,9 @@ import type { Turn } from "../turn.ts";
  */
 export function applyListProducers(turn: Turn, command: CommandOf<"list-producers">): void {
   const { producers: table } = turn.state;
-  if (command.epoch > (table.rows.get(LISTED)?.epoch ?? 0)) {
+  if (command.epoch > (table.rows.get(PRODUCER_LIST_ROW)?.epoch ?? 0)) {
     const epochs = new Map(command.producers.map((each) => [each.subscriptionId, each.epoch]));
-    epochs.set(LISTED, command.epoch);
+    epochs.set(PRODUCER_LIST_ROW, command.epoch);
     for (const [id, { epoch }] of [...table.rows]) {
       // Records of a newer subscription may have arrived before the list that names it.
       if (!epochs.has(id) && epoch <= command.epoch) table.set(id, undefined);

@@ -16,12 +16,12 @@ import {
 import type { CommandOf } from "../command.ts";
 import { withClaims } from "../flow-control/claims.ts";
 import { withInput, withResult } from "../given-results.ts";
-import { enter, forRestart } from "../groups/member.ts";
+import { admitOrJoinGroup, forRestart } from "../groups/member.ts";
 import { positionAfter } from "../journal-draft.ts";
 import { reply } from "../messages.ts";
 import { readNotificationHead } from "../notification-head.ts";
 import type { PartitionReply } from "../partition-reply.ts";
-import { openAgain } from "../streams/callers.ts";
+import { reopenWriters } from "../streams/callers.ts";
 import type { Turn } from "../turn.ts";
 import { changedPin } from "./resume-invocation.ts";
 
@@ -86,8 +86,8 @@ function restartCompleted(
   const checkedCommands = isChecked ? journal.commandCount : undefined;
   const restarted = { ...restartedMetadata(turn, command, metadata), checkedCommands };
   const { permits, writers = [] } = command;
-  const fresh = { id, metadata: openAgain(turn, { id, metadata: restarted }, writers) };
-  enter(turn, {
+  const fresh = { id, metadata: reopenWriters(turn, { id, metadata: restarted }, writers) };
+  admitOrJoinGroup(turn, {
     id,
     metadata: permits ? withClaims(turn, fresh, { permits, owesStart: true }) : fresh.metadata,
     sinks: [],

@@ -1,9 +1,9 @@
 import { assertNever } from "#base/assert";
 import {
   COMMAND_TYPES,
+  type DeploymentPin,
   type InvocationId,
   NOTIFICATION_TYPES,
-  type Pin,
   resultCompletionOf,
 } from "#core/model/index";
 import type { CommandOf, GivenResult, PinChange } from "../command.ts";
@@ -102,9 +102,9 @@ function resumeWithResult(
 
 /** Returns the pin after a change, or a refusal. The protocol version never changes. */
 export function changedPin(
-  pin: Pin | undefined,
+  pin: DeploymentPin | undefined,
   change: PinChange,
-): { readonly pin: Pin | undefined } | { readonly refusal: PartitionReply } {
+): { readonly pin: DeploymentPin | undefined } | { readonly refusal: PartitionReply } {
   if (change.kind === "keep") return { pin };
   if (change.kind === "unpin") return { pin: undefined };
   if (pin === undefined) {

@@ -1,7 +1,7 @@
 import type { CommandOf, PartitionRule } from "../command.ts";
 import { startWaiters } from "../flow-control/admission.ts";
 import { reviewQueues } from "../flow-control/home/limit-home.ts";
-import { restartTurns } from "../flow-control/home/turns.ts";
+import { resetVirtualTimes } from "../flow-control/home/turns.ts";
 import { waitRuleOf } from "../flow-control/wait-rule.ts";
 import { followRules } from "../objects/follow-rules.ts";
 import type { Turn } from "../turn.ts";
@@ -21,7 +21,7 @@ export function applyUpdateRules(turn: Turn, command: CommandOf<"update-rules">)
     turn.effects.push({ kind: "limits-changed" });
   }
   followRules(turn);
-  restartTurns(turn, before);
+  resetVirtualTimes(turn, before);
   reviewQueues(turn);
   startWaiters(turn);
 }

@@ -5,12 +5,12 @@ import { markSequel } from "../groups/member.ts";
 import { keepsLineages, lineageOf, lineageOfCallee } from "../lineage.ts";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
-import type { Issuer, JournalCommandOf } from "./issuer.ts";
+import type { CommandIssuer, JournalCommandOf } from "./issuer.ts";
 
 /** Calls another handler; its result completes the command later. */
 export function applyCall(
   turn: Turn,
-  issuer: Issuer,
+  issuer: CommandIssuer,
   { call, invocationIdCompletionId, completionId }: JournalCommandOf<"call">,
 ): void {
   const request = requestOf(turn, issuer, call, undefined);
@@ -31,7 +31,7 @@ export function applyCall(
 /** Sends a one-way call, immediately or delayed. The caller gets only the callee's id. */
 export function applyOneWayCall(
   turn: Turn,
-  issuer: Issuer,
+  issuer: CommandIssuer,
   { call, invocationIdCompletionId, invokeTimeMs }: JournalCommandOf<"one-way-call">,
 ): void {
   const executionTimeMs = invokeTimeMs > turn.nowMs ? invokeTimeMs : undefined;
@@ -41,7 +41,11 @@ export function applyOneWayCall(
   send(turn, { kind: "invoke", request, sink: undefined });
 }
 
-function announceCallee({ draft }: Issuer, calleeId: InvocationId, completionId: number): void {
+function announceCallee(
+  { draft }: CommandIssuer,
+  calleeId: InvocationId,
+  completionId: number,
+): void {
   draft.appendCompletion(NOTIFICATION_TYPES.callInvocationId, completionId, {
     kind: "invocation-id",
     invocationId: calleeId,
@@ -50,17 +54,17 @@ function announceCallee({ draft }: Issuer, calleeId: InvocationId, completionId:
 
 function requestOf(
   turn: Turn,
-  { id, status, draft }: Issuer,
+  { id, status, draft }: CommandIssuer,
   call: ResolvedCall,
   executionTimeMs: number | undefined,
 ): InvocationRequest {
   const { target, traceParent, flow } = status.metadata;
-  const place = keepsLineages(turn.state)
+  const origin = keepsLineages(turn.state)
     ? `${lineageOf(id, status.metadata)}/${draft.position().commandCount}`
     : undefined;
-  const isEvent = place !== undefined && isEventService(call.target.service);
+  const isEvent = origin !== undefined && isEventService(call.target.service);
   return {
-    id: isEvent && call.idempotencyKey === undefined ? eventIdOf(place, call) : call.calleeId,
+    id: isEvent && call.idempotencyKey === undefined ? eventIdOf(origin, call) : call.calleeId,
     target: call.target,
     headers: call.headers,
     payload: call.payload,
@@ -70,7 +74,7 @@ function requestOf(
     retention: call.retention,
     invokedBy: { kind: "service", invocationId: id, target, ...(call.side && { side: call.side }) },
     traceParent: call.traceParent ?? traceParent,
-    lineage: place === undefined || isEvent ? undefined : lineageOfCallee(place),
+    lineage: origin === undefined || isEvent ? undefined : lineageOfCallee(origin),
     flow: withPriority(call.flow, flow?.priority),
   };
 }

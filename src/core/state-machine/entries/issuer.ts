@@ -2,7 +2,7 @@ import type { InvocationId, InvokedStatus, JournalCommand } from "#core/model/in
 import type { JournalDraft } from "../journal-draft.ts";
 
 /** The invocation whose handler issued the command; its entry is already in the journal. */
-export interface Issuer {
+export interface CommandIssuer {
   readonly id: InvocationId;
   /** A command may replace this status. The record stores it afterwards. */
   status: InvokedStatus;

@@ -4,7 +4,7 @@ import { applyPermit } from "../flow-control/permits.ts";
 import { applyBuiltIn } from "../streams/callers.ts";
 import type { Turn } from "../turn.ts";
 import { applyCall, applyOneWayCall } from "./call.ts";
-import type { Issuer, JournalCommandOf } from "./issuer.ts";
+import type { CommandIssuer, JournalCommandOf } from "./issuer.ts";
 import { applyAttach, applyGetOutput, applySendSignal } from "./other-invocation.ts";
 import { applyCompletePromise, applyGetPromise, applyPeekPromise } from "./promise.ts";
 import { applySleep } from "./sleep.ts";
@@ -19,7 +19,7 @@ import {
 /** The function that applies each kind of command, in addition to recording it. */
 const APPLIERS: {
   readonly [Kind in JournalCommand["kind"]]:
-    | ((turn: Turn, issuer: Issuer, command: JournalCommandOf<Kind>) => void)
+    | ((turn: Turn, issuer: CommandIssuer, command: JournalCommandOf<Kind>) => void)
     | undefined;
 } = {
   "record-only": undefined,
@@ -45,7 +45,7 @@ const APPLIERS: {
 /** Carries out a journal command that has already been recorded. */
 export function applyJournalCommand<Kind extends JournalCommand["kind"]>(
   turn: Turn,
-  issuer: Issuer,
+  issuer: CommandIssuer,
   command: JournalCommandOf<Kind> & { readonly kind: Kind },
 ): void {
   APPLIERS[command.kind]?.(turn, issuer, command);

@@ -3,12 +3,12 @@ import { CANCEL_SIGNAL, NOTIFICATION_TYPES } from "#core/model/index";
 import { cancelLateRequest } from "../flow-control/permits.ts";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
-import type { Issuer, JournalCommandOf } from "./issuer.ts";
+import type { CommandIssuer, JournalCommandOf } from "./issuer.ts";
 
 /** Sends a signal. There is no response, and the receiver need not exist. */
 export function applySendSignal(
   turn: Turn,
-  issuer: Issuer,
+  issuer: CommandIssuer,
   { targetId, signal, result }: JournalCommandOf<"send-signal">,
 ): void {
   if (signal === CANCEL_SIGNAL) cancelLateRequest(turn, issuer, targetId);
@@ -18,7 +18,7 @@ export function applySendSignal(
 /** Completes with the result of another invocation, when it has one. */
 export function applyAttach(
   turn: Turn,
-  issuer: Issuer,
+  issuer: CommandIssuer,
   { targetId, completionId }: JournalCommandOf<"attach-invocation">,
 ): void {
   const notificationType = NOTIFICATION_TYPES.attachInvocation;
@@ -28,7 +28,7 @@ export function applyAttach(
 /** Completes with the result of another invocation, or with void if it has none yet. */
 export function applyGetOutput(
   turn: Turn,
-  issuer: Issuer,
+  issuer: CommandIssuer,
   { targetId, completionId }: JournalCommandOf<"get-invocation-output">,
 ): void {
   const notificationType = NOTIFICATION_TYPES.getInvocationOutput;
@@ -37,7 +37,7 @@ export function applyGetOutput(
 
 function attachTo(
   turn: Turn,
-  { id: invocationId, status }: Issuer,
+  { id: invocationId, status }: CommandIssuer,
   {
     targetId,
     completionId,

@@ -9,12 +9,12 @@ import {
 import type { PromiseListener, PromiseStatus } from "../partition-state.ts";
 import { answerAll, SINKS_MAX, storePage } from "../sinks.ts";
 import type { Turn } from "../turn.ts";
-import type { Issuer, JournalCommandOf } from "./issuer.ts";
+import type { CommandIssuer, JournalCommandOf } from "./issuer.ts";
 
 /** Completes the command with the promise's result, now or when the promise gets one. */
 export function applyGetPromise(
   turn: Turn,
-  { id, status, draft }: Issuer,
+  { id, status, draft }: CommandIssuer,
   { key, completionId }: JournalCommandOf<"get-promise">,
 ): void {
   const { target, incarnation } = status.metadata;
@@ -67,7 +67,7 @@ function sinksOf({
 /** Completes the command immediately, with void if the promise has no result yet. */
 export function applyPeekPromise(
   turn: Turn,
-  { status, draft }: Issuer,
+  { status, draft }: CommandIssuer,
   { key, completionId }: JournalCommandOf<"peek-promise">,
 ): void {
   const promise = turn.state.objects.promise(instanceOf(status.metadata.target), key);
@@ -78,7 +78,7 @@ export function applyPeekPromise(
 /** Completes a promise once and answers all waiters; later attempts fail with 409. */
 export function applyCompletePromise(
   turn: Turn,
-  { id, status, draft }: Issuer,
+  { id, status, draft }: CommandIssuer,
   { key, result, completionId }: JournalCommandOf<"complete-promise">,
 ): void {
   const instance = instanceOf(status.metadata.target);
@@ -94,7 +94,7 @@ export function applyCompletePromise(
 }
 
 /** A promise, and the result with which to complete it. */
-export interface PromiseEnding {
+export interface PromiseCompletion {
   /** An invocation of this partition, on whose behalf the promise is completed. */
   readonly id: InvocationId;
   readonly instance: string;
@@ -109,7 +109,7 @@ export interface PromiseEnding {
  */
 export function completePromise(
   turn: Turn,
-  { id, instance, key, result }: PromiseEnding,
+  { id, instance, key, result }: PromiseCompletion,
   onCompleted?: () => void,
 ): boolean {
   const promise = turn.state.objects.promise(instance, key);

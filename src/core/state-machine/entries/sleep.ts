@@ -1,11 +1,11 @@
 import { NOTIFICATION_TYPES } from "#core/model/index";
 import type { Turn } from "../turn.ts";
-import type { Issuer, JournalCommandOf } from "./issuer.ts";
+import type { CommandIssuer, JournalCommandOf } from "./issuer.ts";
 
 /** Sets a timer, or completes the sleep immediately if its time has passed. */
 export function applySleep(
   turn: Turn,
-  { id, status, draft }: Issuer,
+  { id, status, draft }: CommandIssuer,
   { wakeUpTimeMs, completionId }: JournalCommandOf<"sleep">,
 ): void {
   if (wakeUpTimeMs <= turn.nowMs) {

@@ -2,14 +2,14 @@ import { instanceOf, NOTIFICATION_TYPES } from "#core/model/index";
 import { noteChange } from "../note-change.ts";
 import { afterChange, beforeChange } from "../objects/state-changes.ts";
 import type { Turn } from "../turn.ts";
-import type { Issuer, JournalCommandOf } from "./issuer.ts";
+import type { CommandIssuer, JournalCommandOf } from "./issuer.ts";
 
 /**
  * Completes the read immediately from the current state, including this invocation's own writes.
  */
 export function applyGetLazyState(
   turn: Turn,
-  { status, draft }: Issuer,
+  { status, draft }: CommandIssuer,
   { key, completionId }: JournalCommandOf<"get-lazy-state">,
 ): void {
   const value = turn.state.objects.stateValue(instanceOf(status.metadata.target), key);
@@ -23,7 +23,7 @@ export function applyGetLazyState(
 /** Completes the read immediately with all state keys, in byte order. */
 export function applyGetLazyStateKeys(
   turn: Turn,
-  { status, draft }: Issuer,
+  { status, draft }: CommandIssuer,
   { completionId }: JournalCommandOf<"get-lazy-state-keys">,
 ): void {
   const keys = [...turn.state.objects.stateValues(instanceOf(status.metadata.target)).keys()];
@@ -36,7 +36,7 @@ export function applyGetLazyStateKeys(
 /** Writes one value; visible to shared handlers from here on. */
 export function applySetState(
   turn: Turn,
-  issuer: Issuer,
+  issuer: CommandIssuer,
   { key, value }: JournalCommandOf<"set-state">,
 ): void {
   change(turn, issuer, key, value);
@@ -45,19 +45,24 @@ export function applySetState(
 /** Removes one value. */
 export function applyClearState(
   turn: Turn,
-  issuer: Issuer,
+  issuer: CommandIssuer,
   { key }: JournalCommandOf<"clear-state">,
 ): void {
   change(turn, issuer, key);
 }
 
 /** Removes the whole state of the object. */
-export function applyClearAllState(turn: Turn, issuer: Issuer): void {
+export function applyClearAllState(turn: Turn, issuer: CommandIssuer): void {
   change(turn, issuer);
 }
 
 /** Sets one state value. Without `value` it clears that name, and without `name` it clears all. */
-function change(turn: Turn, { id, status }: Issuer, name?: string, value?: Uint8Array): void {
+function change(
+  turn: Turn,
+  { id, status }: CommandIssuer,
+  name?: string,
+  value?: Uint8Array,
+): void {
   const { target } = status.metadata;
   const instance = instanceOf(target);
   const tended = beforeChange(turn, target.service, instance);

@@ -8,16 +8,16 @@ import {
   type JournalPosition,
   type LimitGrant,
   type ResponseSink,
-  type StartedFacts,
+  type StartedFields,
 } from "#core/model/index";
 import { sendLater } from "../messages.ts";
 import { dropWaitingExpiry } from "../objects/expiry.ts";
-import type { LimitWaiter, QueuedItem } from "../partition-state.ts";
+import type { LimitWaiter, QueuedInboxItem } from "../partition-state.ts";
 import { replaceState } from "../replace-state.ts";
 import type { Turn } from "../turn.ts";
-import { answerSenders, changeClaims, claimsOf, needsTickets, withClaims } from "./claims.ts";
-import { claim, letGo } from "./collect.ts";
-import { reopen } from "./home/limit-home.ts";
+import { changeClaims, claimsOf, needsTickets, replyToWaitingSends, withClaims } from "./claims.ts";
+import { allowAttempt, collectTickets } from "./collect.ts";
+import { unblockPath } from "./home/limit-home.ts";
 import { endLease } from "./leases.ts";
 import { acquireSlots, hasCapacity, limitPaths, nextWaiter, releaseSlots } from "./limits.ts";
 import { findPause, pausePathOf } from "./paused-queues.ts";
@@ -36,17 +36,17 @@ export const INITIAL_JOURNAL: JournalPosition = {
 };
 
 /** An inboxed invocation that has run before. */
-export type ResumedStatus = InboxedStatus & { readonly resumed: StartedFacts };
+export type ResumedStatus = InboxedStatus & { readonly resumed: StartedFields };
 
 /**
  * An invocation that is being admitted: it needs its lock and limits before the invoker gets it.
  */
-export interface Candidate {
+export interface AdmissionCandidate {
   readonly id: InvocationId;
   readonly metadata: InvocationMetadata;
   readonly sinks: readonly ResponseSink[];
   /** Present if it has run before. */
-  readonly resumed: StartedFacts | undefined;
+  readonly resumed: StartedFields | undefined;
   readonly inboxedAtMs: number | undefined;
 }
 
@@ -54,7 +54,7 @@ export interface Candidate {
  * Admits a new invocation: it takes the lock of its key or joins the inbox, then takes its
  * concurrency slots or waits for them, and is then handed to the invoker.
  */
-export function admit(turn: Turn, candidate: Candidate): void {
+export function admit(turn: Turn, candidate: AdmissionCandidate): void {
   const { id, metadata } = candidate;
   if (isExclusive(metadata.target)) {
     const instance = instanceOf(metadata.target);
@@ -73,7 +73,7 @@ export function admit(turn: Turn, candidate: Candidate): void {
  * Takes the concurrency slots and starts, or waits for them, or for the end of a pause. The lock is
  * already held.
  */
-export function startOrWait(turn: Turn, candidate: Candidate): void {
+export function startOrWait(turn: Turn, candidate: AdmissionCandidate): void {
   const { metadata } = candidate;
   const { scope } = metadata.target;
   const pause = findHalt(turn, candidate);
@@ -94,13 +94,13 @@ export function startOrWait(turn: Turn, candidate: Candidate): void {
  * is held. A held call without a limit takes no capacity from other calls, so only the leader holds
  * it back.
  */
-function findHalt({ state }: Turn, { id, metadata }: Candidate): string | undefined {
+function findHalt({ state }: Turn, { id, metadata }: AdmissionCandidate): string | undefined {
   const { service } = metadata.target;
   if (isHeld(state.rules(), service) && needsTickets(state, metadata)) return heldPathOf(service);
   return findPause(state, id, metadata);
 }
 
-function waitInPause(turn: Turn, path: string, candidate: Candidate): void {
+function waitInPause(turn: Turn, path: string, candidate: AdmissionCandidate): void {
   const { id, metadata } = candidate;
   if (metadata.hasClaims === true && hasWaitRule(turn.state)) {
     endLease(turn, { id, metadata, isFirst: isFirstStart(candidate) }, "yielded");
@@ -109,23 +109,23 @@ function waitInPause(turn: Turn, path: string, candidate: Candidate): void {
   wait(turn, path, candidate);
 }
 
-function isFirstStart({ resumed }: Candidate): boolean {
+function isFirstStart({ resumed }: AdmissionCandidate): boolean {
   return resumed === undefined || resumed.runningAtMs === 0;
 }
 
-function waitForTickets(turn: Turn, before: Candidate): void {
+function waitForTickets(turn: Turn, before: AdmissionCandidate): void {
   const isFirst = isFirstStart(before);
   const metadata = withClaims(turn, before, { owesStart: isFirst });
   const candidate = { ...before, metadata };
   const isArriving = before.inboxedAtMs === undefined;
-  if (claim(turn, { id: before.id, metadata, isFirst }, isArriving))
+  if (collectTickets(turn, { id: before.id, metadata, isFirst }, isArriving))
     startWithTickets(turn, candidate);
   else putWaiting(turn, candidate, WITH_TICKETS);
 }
 
-function startWithTickets(turn: Turn, candidate: Candidate): void {
+function startWithTickets(turn: Turn, candidate: AdmissionCandidate): void {
   const resumed = candidate.resumed && withLeasedPermits(turn, candidate.id, candidate.resumed);
-  start(turn, { ...candidate, resumed }, letGo(turn, candidate));
+  start(turn, { ...candidate, resumed }, allowAttempt(turn, candidate));
 }
 
 /** Starts an invocation that has all its tickets, unless its queue has been paused meanwhile. */
@@ -145,7 +145,7 @@ export function startGranted(turn: Turn, id: InvocationId, status: InboxedStatus
     startWithTickets(turn, candidate);
     return;
   }
-  answerSenders(turn, candidate);
+  replyToWaitingSends(turn, candidate);
   if (!hasWaitRule(turn.state)) returnOnPause(turn, id);
   waitInPause(turn, pause, candidate);
 }
@@ -155,13 +155,13 @@ export function startGranted(turn: Turn, id: InvocationId, status: InboxedStatus
  *
  * @param path a scope, or the path of a pause
  */
-function wait(turn: Turn, place: string, candidate: Candidate): void {
+function wait(turn: Turn, path: string, candidate: AdmissionCandidate): void {
   const { id, metadata } = candidate;
   const sequence = turn.state.nextSequence();
-  turn.state.flow.addWaiter(place, {
+  turn.state.flow.addWaiter(path, {
     sequence,
     invocationId: id,
-    limitKey: place === metadata.target.scope ? metadata.limitKey : undefined,
+    limitKey: path === metadata.target.scope ? metadata.limitKey : undefined,
     holdsLock: isExclusive(metadata.target),
     readySinceMs: metadata.executionTimeMs ?? metadata.createdAtMs,
     incarnation: metadata.incarnation,
@@ -169,7 +169,7 @@ function wait(turn: Turn, place: string, candidate: Candidate): void {
   putWaiting(turn, candidate, sequence);
 }
 
-function putWaiting(turn: Turn, candidate: Candidate, sequence: number): void {
+function putWaiting(turn: Turn, candidate: AdmissionCandidate, sequence: number): void {
   const { id, metadata, sinks, resumed } = candidate;
   turn.state.invocations.put(id, {
     kind: "inboxed",
@@ -206,7 +206,7 @@ function maySkipQueue(turn: Turn, scope: string, metadata: InvocationMetadata): 
 }
 
 /** Hands an invocation over to the invoker. It already holds its lock and slots. */
-function start(turn: Turn, candidate: Candidate, grant?: LimitGrant): void {
+function start(turn: Turn, candidate: AdmissionCandidate, grant?: LimitGrant): void {
   const { id, metadata, sinks, resumed } = candidate;
   const token = turn.logIndex;
   turn.state.invocations.put(id, {
@@ -227,7 +227,7 @@ function start(turn: Turn, candidate: Candidate, grant?: LimitGrant): void {
   turn.effects.push(grant === undefined ? effect : { ...effect, grant });
 }
 
-function joinInbox(turn: Turn, instance: string, candidate: Candidate): void {
+function joinInbox(turn: Turn, instance: string, candidate: AdmissionCandidate): void {
   const { id, metadata, sinks, resumed } = candidate;
   const sequence = turn.state.nextSequence();
   turn.state.objects.addInboxItem(instance, sequence, { kind: "invocation", invocationId: id });
@@ -284,7 +284,8 @@ export function releaseDirectSlots(
     changeClaims(turn, id, { holdsSlots: false });
   }
   releaseSlots(turn, metadata);
-  if (turn.state.limits.blocks.rows.size > 0) reopen(turn, limitPaths(metadata).at(-1) as string);
+  if (turn.state.limits.blocks.rows.size > 0)
+    unblockPath(turn, limitPaths(metadata).at(-1) as string);
   // One invocation's slots let at most one waiter start: the levels are nested, and that waiter
   // takes a slot of the topmost level that was full.
   offerSlots(turn, scope, 1);
@@ -338,7 +339,7 @@ const MUTATIONS_PER_RECORD_MAX = 64;
  */
 export function releaseLock(turn: Turn, instance: string): void {
   for (let mutations = 0; ; mutations++) {
-    const head: QueuedItem | undefined = turn.state.objects.inboxHead(instance);
+    const head: QueuedInboxItem | undefined = turn.state.objects.inboxHead(instance);
     if (head === undefined) {
       turn.state.objects.setLock(instance, undefined);
       return;

@@ -15,23 +15,23 @@ import { completeRefused, completeUnstarted, keepsEveryResult } from "../complet
 import { reply, send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import { hasRun, startGranted } from "./admission.ts";
-import { answerSenders, changeClaims, claimsOf } from "./claims.ts";
-import { askNext, letGo } from "./collect.ts";
+import { changeClaims, claimsOf, replyToWaitingSends } from "./claims.ts";
+import { allowAttempt, requestNextTicket } from "./collect.ts";
 import { applyAskTicket, applyReportTicket } from "./home/limit-home.ts";
 import { endLease, lengthenLease, placeholdersOf } from "./leases.ts";
 import { answerRequest, noteQueued, takePermit, withLeasedPermits } from "./permits.ts";
 import { returnUnused } from "./returns.ts";
-import { type Collector, chargeOf } from "./ticket-plan.ts";
+import { chargeOf, type TicketCollector } from "./ticket-plan.ts";
 import {
   type Claims,
+  coordinatorOf,
   type HeldTicket,
-  homeOf,
   type Permit,
   type Reservation,
   rootOf,
-  type Sender,
   type TicketMessage,
   type TicketMessageOf,
+  type WaitingSend,
 } from "./tickets.ts";
 import { hasWaitRule } from "./wait-rule.ts";
 
@@ -73,7 +73,7 @@ function applyAnswer(
   else takeReceipt(turn, found, message);
 }
 
-export function collectorOf(id: InvocationId, status: InvocationStatus): Collector {
+export function collectorOf(id: InvocationId, status: InvocationStatus): TicketCollector {
   return { id, metadata: status.metadata, isFirst: status.kind === "inboxed" && !hasRun(status) };
 }
 
@@ -85,7 +85,7 @@ export function collectorOf(id: InvocationId, status: InvocationStatus): Collect
 function takeReceipt(turn: Turn, found: Found, receipt: TicketMessageOf<"queue-ticket">): void {
   const { id, status, claims, held } = found;
   const collector = collectorOf(id, status);
-  answerSenders(turn, collector);
+  replyToWaitingSends(turn, collector);
   if (held.permit !== undefined) noteQueued(turn, id, held);
   // The coordinator may get the rule `waits` before this partition does.
   if (held.ticket.number !== claims.awaited || !hasWaitRule(turn.state)) return;
@@ -109,9 +109,9 @@ function answerRepeat(
   { targetId, number, path }: TicketMessageOf<"grant-ticket">,
   state: "unknown" | "started",
 ): void {
-  const about = { targetId: homeOf(path), invocationId: targetId, number, path };
-  const news = { hasStarted: state === "started", ends: state === "unknown" };
-  send(turn, { kind: "report-ticket", ...about, ...news, outcome: undefined, settlements: [] });
+  const about = { targetId: coordinatorOf(path), invocationId: targetId, number, path };
+  const report = { hasStarted: state === "started", ends: state === "unknown" };
+  send(turn, { kind: "report-ticket", ...about, ...report, outcome: undefined, settlements: [] });
 }
 
 function takeGrant(turn: Turn, found: Found, grantedMs: number): void {
@@ -133,7 +133,7 @@ function takeGrant(turn: Turn, found: Found, grantedMs: number): void {
 
 /** Requests the next ticket of a waiting invocation, or lets its attempt begin if it has all. */
 export function continueWaiting(turn: Turn, id: InvocationId, status: InvocationStatus): void {
-  if (!askNext(turn, collectorOf(id, status))) return;
+  if (!requestNextTicket(turn, collectorOf(id, status))) return;
   if (status.kind === "inboxed") {
     startGranted(turn, id, status);
     return;
@@ -141,7 +141,7 @@ export function continueWaiting(turn: Turn, id: InvocationId, status: Invocation
   assert(status.kind === "invoked", "only a start or a retry waits for tickets");
   const delivered = withLeasedPermits(turn, id, status);
   if (delivered !== status) turn.state.invocations.put(id, delivered);
-  const grant = letGo(turn, { id, metadata: status.metadata });
+  const grant = allowAttempt(turn, { id, metadata: status.metadata });
   turn.effects.push({ kind: "limits-granted", invocationId: id, token: status.token, grant });
 }
 
@@ -197,7 +197,7 @@ function failureOfRefusal(refusal: TicketMessageOf<"refuse-ticket">): Failure {
  * Delays the reply to a send until a limit has accepted or refused its invocation. Returns false if
  * the caller should reply now.
  */
-export function awaitDecision(turn: Turn, id: InvocationId, sender: Sender): boolean {
+export function awaitDecision(turn: Turn, id: InvocationId, sender: WaitingSend): boolean {
   const status = turn.state.invocations.get(id);
   if (status?.kind !== "inboxed" || status.metadata.hasClaims !== true) return false;
   const senders = claimsOf(turn.state, id).senders?.filter(({ epoch }) => epoch === turn.epoch);

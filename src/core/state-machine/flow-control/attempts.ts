@@ -1,10 +1,10 @@
 /** Applies the events of an attempt to the limits of its invocation. */
-import type { FailureNote, InvocationId, InvokedStatus } from "#core/model/index";
-import type { Issuer, JournalCommandOf } from "../entries/issuer.ts";
+import type { AttemptFailureReport, InvocationId, InvokedStatus } from "#core/model/index";
+import type { CommandIssuer, JournalCommandOf } from "../entries/issuer.ts";
 import type { Turn } from "../turn.ts";
 import { releaseDirectSlots } from "./admission.ts";
 import { changeClaims, claimsOf, withClaims } from "./claims.ts";
-import { claim, letGo } from "./collect.ts";
+import { allowAttempt, collectTickets } from "./collect.ts";
 import { ruledLevels } from "./levels.ts";
 import { returnOnFailure } from "./returns.ts";
 import { hasWaitRule } from "./wait-rule.ts";
@@ -25,7 +25,7 @@ export function ensureClaims(turn: Turn, running: Running): void {
   running.status = { ...status, metadata };
 }
 
-export function applyFailure(turn: Turn, running: Running, note: FailureNote): void {
+export function applyFailure(turn: Turn, running: Running, note: AttemptFailureReport): void {
   ensureClaims(turn, running);
   if (note.freesSlots) releaseDirectSlots(turn, running.id, running.status.metadata);
   returnOnFailure(turn, running.id, note);
@@ -54,15 +54,15 @@ export function applyAskLimits(turn: Turn, running: Running, askNumber: number):
     ruledLevels(turn.state.rules(), ticket.path).some(({ isMetered }) => isMetered),
   );
   applyFailure(turn, running, { freesSlots: needsUnits || holdsSlots, neverStarted: false });
-  if (!claim(turn, { id, metadata, isFirst: false })) return;
-  const grant = letGo(turn, { id, metadata });
+  if (!collectTickets(turn, { id, metadata, isFirst: false })) return;
+  const grant = allowAttempt(turn, { id, metadata });
   turn.effects.push({ kind: "limits-granted", invocationId: id, token, grant });
 }
 
 /** Stores the units that a result reports as used. They are settled when the invocation ends. */
 export function applyOutput(
   turn: Turn,
-  issuer: Issuer,
+  issuer: CommandIssuer,
   { used }: JournalCommandOf<"output">,
 ): void {
   if (used !== undefined && issuer.status.metadata.hasClaims === true) {

@@ -67,11 +67,11 @@ export function cancelWaits(
     answerRequest(turn, id, permit, { kind: "failure", failure: CANCELED });
   }
   if (awaited !== undefined && awaited.ticket.charge.length > 0 && !awaited.ticket.mayOverspend) {
-    askAgain(turn, id, awaited);
+    requestAgain(turn, id, awaited);
   }
 }
 
-function askAgain(turn: Turn, id: InvocationId, awaited: HeldTicket): void {
+function requestAgain(turn: Turn, id: InvocationId, awaited: HeldTicket): void {
   returnUnused(turn, id, [awaited]);
   continueWaiting(turn, id, turn.state.invocations.get(id) as InvocationStatus);
 }
@@ -157,6 +157,6 @@ function reviewClaims(turn: Turn, id: InvocationId): void {
   }
   startLease(turn, collector);
   const waiting = awaitedTicket(claimsOf(state, id));
-  if (waiting !== undefined && waitsBehindUnits(rules, waiting)) askAgain(turn, id, waiting);
+  if (waiting !== undefined && waitsBehindUnits(rules, waiting)) requestAgain(turn, id, waiting);
   if (!collector.isFirst && isCancelled(state, id)) cancelWaits(turn, id, () => {}, isOldRequest);
 }

@@ -8,8 +8,8 @@ import { reply, send } from "../messages.ts";
 import type { PartitionState } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
 import { ruledLevels } from "./levels.ts";
-import { limitPaths, takesTurns } from "./limits.ts";
-import { type Claims, type HeldTicket, homeOf, type WantedTicket } from "./tickets.ts";
+import { hasFairQueueing, limitPaths } from "./limits.ts";
+import { type Claims, coordinatorOf, type HeldTicket, type WantedTicket } from "./tickets.ts";
 import { hasWaitRule, limitOf } from "./wait-rule.ts";
 
 /** An invocation whose metadata has `hasClaims`. */
@@ -36,7 +36,7 @@ const NO_CLAIMS: Claims = {
 export function needsTickets(state: PartitionState, metadata: InvocationMetadata): boolean {
   const rules = state.rules();
   if (metadata.hasClaims === true || limitOf(rules, metadata) !== undefined) return true;
-  if (metadata.target.scope === undefined || !takesTurns(rules)) return false;
+  if (metadata.target.scope === undefined || !hasFairQueueing(rules)) return false;
   const path = limitPaths(metadata).at(-1) as string;
   return ruledLevels(rules, path).some(({ rule }) => rule !== undefined);
 }
@@ -100,7 +100,7 @@ export function awaitedTicket({ tickets, awaited }: Claims): HeldTicket | undefi
 }
 
 /** Numbers a ticket, sends it to the coordinator of its limit, and returns the number. */
-export function ask(
+export function requestTicket(
   turn: Turn,
   wanted: WantedTicket,
   { isForced = false, wantsReceipt = false } = {},
@@ -122,7 +122,7 @@ export function ask(
     }),
   };
   changeClaims(turn, id, { tickets: [...claimsOf(state, id).tickets, held] });
-  const targetId = homeOf(path);
+  const targetId = coordinatorOf(path);
   send(turn, { kind: "ask-ticket", targetId, ticket, isForced, wantsReceipt, isRepeated: false });
   return ticket.number;
 }
@@ -141,7 +141,7 @@ export function grantOf(turn: Turn, id: InvocationId, askNumber: number | undefi
 }
 
 /** Replies to the sends that wait for a limit's decision that the invocation is accepted. */
-export function answerSenders(turn: Turn, { id, metadata }: Claimant): void {
+export function replyToWaitingSends(turn: Turn, { id, metadata }: Claimant): void {
   const { senders } = claimsOf(turn.state, id);
   if (senders === undefined) return;
   const { executionTimeMs } = metadata;

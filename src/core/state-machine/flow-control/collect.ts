@@ -2,17 +2,24 @@
 import type { InvocationId, LimitGrant } from "#core/model/index";
 import type { PartitionState } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
-import { answerSenders, ask, type Claimant, changeClaims, claimsOf, grantOf } from "./claims.ts";
+import {
+  type Claimant,
+  changeClaims,
+  claimsOf,
+  grantOf,
+  replyToWaitingSends,
+  requestTicket,
+} from "./claims.ts";
 import { startLease } from "./leases.ts";
-import { type Level, ruledLevels } from "./levels.ts";
+import { type LimitLevel, ruledLevels } from "./levels.ts";
 import { returnUnused } from "./returns.ts";
 import {
-  type Collector,
   chargeOf,
   isCancelled,
   levelsOfPermit,
   ownPaths,
   planTickets,
+  type TicketCollector,
 } from "./ticket-plan.ts";
 import {
   type Claims,
@@ -32,7 +39,11 @@ import { hasWaitRule } from "./wait-rule.ts";
  *
  * @param isArriving the call has not waited for anything yet, so its sender has had no reply
  */
-export function claim(turn: Turn, collector: Collector, isArriving = false): boolean {
+export function collectTickets(
+  turn: Turn,
+  collector: TicketCollector,
+  isArriving = false,
+): boolean {
   const { state } = turn;
   const { id, metadata, isFirst } = collector;
   const isCapped = (path: string) => ruledLevels(state.rules(), path).some(mayRefuse);
@@ -44,11 +55,11 @@ export function claim(turn: Turn, collector: Collector, isArriving = false): boo
     wanted.some(({ ticket }) => ticket.kind === "new" || isHeard) &&
     ownPaths(state.rules(), metadata).some(isCapped);
   changeClaims(turn, id, { senders: isUndecided ? [] : undefined });
-  if (!hasWaitRule(state)) askForOpenRequests(turn, id);
-  return askFirst(turn, collector, wanted);
+  if (!hasWaitRule(state)) requestOpenPermits(turn, id);
+  return requestFirst(turn, collector, wanted);
 }
 
-function mayRefuse({ limits, isMetered }: Level): boolean {
+function mayRefuse({ limits, isMetered }: LimitLevel): boolean {
   return limits.maxWaiting !== undefined || isMetered;
 }
 
@@ -56,17 +67,17 @@ function mayRefuse({ limits, isMetered }: Level): boolean {
  * Requests the next ticket that the attempt needs. Returns true if it has them all. It plans again
  * each time, since a lease may have ended or a rule may have changed.
  */
-export function askNext(turn: Turn, collector: Collector): boolean {
+export function requestNextTicket(turn: Turn, collector: TicketCollector): boolean {
   const { state } = turn;
   const { wanted } = claimsOf(state, collector.id);
-  return askFirst(turn, collector, hasWaitRule(state) ? planAnew(turn, collector) : wanted);
+  return requestFirst(turn, collector, hasWaitRule(state) ? planAnew(turn, collector) : wanted);
 }
 
 /**
  * Plans the missing tickets. It first returns tickets for paths that no longer apply, since a
  * change of `stet.concurrency` or `stet.rate` may have moved the call to another limit.
  */
-function planAnew(turn: Turn, collector: Collector): readonly WantedTicket[] {
+function planAnew(turn: Turn, collector: TicketCollector): readonly WantedTicket[] {
   const { state } = turn;
   const { id, metadata } = collector;
   const paths = ownPaths(state.rules(), metadata);
@@ -78,14 +89,18 @@ function planAnew(turn: Turn, collector: Collector): readonly WantedTicket[] {
   return planTickets(state, collector, claimsOf(state, id));
 }
 
-function askFirst(turn: Turn, collector: Collector, wanted: readonly WantedTicket[]): boolean {
+function requestFirst(
+  turn: Turn,
+  collector: TicketCollector,
+  wanted: readonly WantedTicket[],
+): boolean {
   const { state } = turn;
   const { id } = collector;
   const hasLeases = hasWaitRule(state);
   const { tickets } = claimsOf(state, id);
   const queued = tickets.find((held) => hasLeases && held.state === "asked" && isRetaken(held));
   const awaited =
-    queued?.ticket.number ?? askAll(turn, id, hasLeases ? wanted : wanted.slice(0, 1));
+    queued?.ticket.number ?? requestAll(turn, id, hasLeases ? wanted : wanted.slice(0, 1));
   changeClaims(turn, id, { awaited, wanted: hasLeases ? [] : wanted.slice(1) });
   if (hasLeases && awaited !== undefined) startLease(turn, collector);
   return awaited === undefined;
@@ -95,14 +110,18 @@ function askFirst(turn: Turn, collector: Collector, wanted: readonly WantedTicke
  * Requests tickets, and returns the number of the first. It stops before a later ticket that would
  * be forced through, since that must wait until the earlier ones are granted.
  */
-function askAll(turn: Turn, id: InvocationId, wanted: readonly WantedTicket[]): number | undefined {
+function requestAll(
+  turn: Turn,
+  id: InvocationId,
+  wanted: readonly WantedTicket[],
+): number | undefined {
   let first: number | undefined;
   for (const next of wanted) {
     const claims = claimsOf(turn.state, id);
-    const isForced = passesAtOnce(turn.state, claims, next);
+    const isForced = needsForcedGrant(turn.state, claims, next);
     if (isForced && first !== undefined) break;
     const wantsReceipt = claims.senders !== undefined || next.ticket.isYielded === true;
-    const number = ask(turn, next, { isForced, wantsReceipt });
+    const number = requestTicket(turn, next, { isForced, wantsReceipt });
     first ??= number;
   }
   return first;
@@ -112,7 +131,11 @@ function askAll(turn: Turn, id: InvocationId, wanted: readonly WantedTicket[]): 
  * Returns whether a ticket must be granted without queueing. An attempt must not wait for capacity
  * that it has just taken itself, and keeps until it runs.
  */
-export function passesAtOnce(state: PartitionState, claims: Claims, next: WantedTicket): boolean {
+export function needsForcedGrant(
+  state: PartitionState,
+  claims: Claims,
+  next: WantedTicket,
+): boolean {
   const { path, charge, isYielded } = next.ticket;
   // After a lost lease, a permit's charge may be granted first. That does not entitle the call to a
   // slot.
@@ -145,7 +168,7 @@ function fillsLevel(state: PartitionState, claims: Claims, next: WantedTicket): 
 }
 
 /** Requests a permit that a handler waits for. The attempt continues meanwhile. */
-export function askForPermit(
+export function requestPermit(
   turn: Turn,
   invocationId: InvocationId,
   { name, path, priority, cost, maxWaitMs }: Permit,
@@ -157,30 +180,34 @@ export function askForPermit(
   const refusesWhenSpent = (hasWaitRule(state) && isCancelled(state, invocationId)) || undefined;
   const needs = { path, slotLevels, charge: chargeOf(cost), isYielded, refusesWhenSpent };
   const ticket = { invocationId, number: 0, priority, kind: "new", ...needs } as const;
-  ask(turn, { ticket, purpose: "permit", permit: name }, { wantsReceipt: maxWaitMs !== undefined });
+  requestTicket(
+    turn,
+    { ticket, purpose: "permit", permit: name },
+    { wantsReceipt: maxWaitMs !== undefined },
+  );
 }
 
 /**
  * Requests the permits again that the handler still waits for, but whose tickets were returned
  * because of a pause or a lost lease. Returns true if there were any.
  */
-function askForOpenRequests(turn: Turn, id: InvocationId, isYielded?: boolean): boolean {
+function requestOpenPermits(turn: Turn, id: InvocationId, isYielded?: boolean): boolean {
   const { permits, tickets } = claimsOf(turn.state, id);
   if (permits.length === 0) return false;
   const ticketed = new Set(tickets.map(({ permit }) => permit));
   const open = permits.filter(
     (each) => each.completionId !== undefined && !ticketed.has(each.name),
   );
-  for (const permit of open) askForPermit(turn, id, permit, isYielded);
+  for (const permit of open) requestPermit(turn, id, permit, isYielded);
   return open.length > 0;
 }
 
 /** Records that the attempt may begin, and returns the grant for the invoker. */
-export function letGo(turn: Turn, claimant: Claimant): LimitGrant {
+export function allowAttempt(turn: Turn, claimant: Claimant): LimitGrant {
   const { id } = claimant;
-  answerSenders(turn, claimant);
+  replyToWaitingSends(turn, claimant);
   const { lostLeases, askNumber } = claimsOf(turn.state, id);
-  const asksAgain = hasWaitRule(turn.state) && askForOpenRequests(turn, id, true);
+  const asksAgain = hasWaitRule(turn.state) && requestOpenPermits(turn, id, true);
   changeClaims(turn, id, {
     owesStart: false,
     goIndex: turn.logIndex,

@@ -10,10 +10,10 @@
 import { ANY_CONCURRENCY, type InvocationId, type Units } from "#core/model/index";
 import type { PartitionRule } from "../command.ts";
 import type { Turn } from "../turn.ts";
-import { ask, awaitedTicket, changeClaims, claimsOf } from "./claims.ts";
-import { type Level, ruledLevels } from "./levels.ts";
+import { awaitedTicket, changeClaims, claimsOf, requestTicket } from "./claims.ts";
+import { type LimitLevel, ruledLevels } from "./levels.ts";
 import { returnUnused } from "./returns.ts";
-import { type Collector, ownPaths } from "./ticket-plan.ts";
+import { ownPaths, type TicketCollector } from "./ticket-plan.ts";
 import { type Claims, type HeldTicket, isRetaken, isUndelivered } from "./tickets.ts";
 
 const FIRST_LEASE_MS = 2_000;
@@ -58,7 +58,7 @@ export function lacksLease(rules: readonly PartitionRule[], claims: Claims, isFi
 }
 
 /** Starts the lease of a call that holds a ticket while it waits, unless one is running. */
-export function startLease(turn: Turn, { id, isFirst }: Collector): void {
+export function startLease(turn: Turn, { id, isFirst }: TicketCollector): void {
   const claims = claimsOf(turn.state, id);
   if (!lacksLease(turn.state.rules(), claims, isFirst)) return;
   const baseMs = FIRST_LEASE_MS * 2 ** Math.min(claims.lostLeases ?? 0, DOUBLINGS_MAX);
@@ -85,7 +85,7 @@ function jitterOf(id: InvocationId): number {
  */
 export function endLease(
   turn: Turn,
-  collector: Collector,
+  collector: TicketCollector,
   why: "expired" | "yielded" | Units[number],
 ): void {
   const { id, metadata, isFirst } = collector;
@@ -136,10 +136,10 @@ function leavePlaceholder(
   const needs = { path, slotLevels, charge: [], nextLimit, minCost, isPlaceholder: true };
   const kind = first.ticket.kind === "patient" ? "patient" : "again";
   const ticket = { invocationId, number: 0, priority, kind, ...needs } as const;
-  ask(turn, { ticket, purpose: "placeholder", permit: undefined }, { isForced: true });
+  requestTicket(turn, { ticket, purpose: "placeholder", permit: undefined }, { isForced: true });
 }
 
-function hasSlots({ rule }: Level): boolean {
+function hasSlots({ rule }: LimitLevel): boolean {
   return rule !== undefined && rule.concurrency !== ANY_CONCURRENCY;
 }
 

@@ -4,7 +4,7 @@ import { matchingRule } from "./limits.ts";
 import { levelsOf } from "./tickets.ts";
 
 /** One level of a path, with the rule that applies to it. */
-export interface Level {
+export interface LimitLevel {
   readonly path: string;
   /** The number of levels above this one. */
   readonly depth: number;
@@ -21,11 +21,11 @@ const PATHS_MAX = 20_000;
  * Caches the levels of each path. Each ticket needs them several times, and the rules rarely
  * change.
  */
-const known = new WeakMap<readonly PartitionRule[], Map<string, readonly Level[]>>();
+const known = new WeakMap<readonly PartitionRule[], Map<string, readonly LimitLevel[]>>();
 
 /** Returns the levels of a path with their rules, topmost first. */
-export function ruledLevels(rules: readonly PartitionRule[], path: string): readonly Level[] {
-  const byPath = known.get(rules) ?? new Map<string, readonly Level[]>();
+export function ruledLevels(rules: readonly PartitionRule[], path: string): readonly LimitLevel[] {
+  const byPath = known.get(rules) ?? new Map<string, readonly LimitLevel[]>();
   const found = byPath.get(path);
   if (found !== undefined) return found;
   const levels = levelsOf(path).map((each, depth) => {

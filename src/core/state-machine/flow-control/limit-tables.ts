@@ -6,10 +6,10 @@ import type { Meter } from "./home/meter.ts";
 import type { Claims, Ticket } from "./tickets.ts";
 
 /** A ticket as its coordinator stores it, from its arrival to its end. */
-export interface HomeTicket {
+export interface CoordinatorTicket {
   readonly ticket: Ticket;
   /** The ticket's position in its queue. Undefined once it is granted. */
-  readonly place: QueuePlace | undefined;
+  readonly place: QueuePosition | undefined;
   /** The time of the ticket's arrival, or of its grant once it has one. */
   readonly sinceMs: number;
   /** Bit set of the levels whose meters count the ticket's charge as granted but not started. */
@@ -21,7 +21,7 @@ export interface HomeTicket {
   readonly probeLevels: number;
 }
 
-export interface QueuePlace {
+export interface QueuePosition {
   readonly lane: string;
   readonly number: number;
 }
@@ -40,7 +40,7 @@ export interface QueuedTicket {
 /**
  * A node of the weighted fair queueing tree of waiting tickets; see `coordinator/fair-queueing.ts`.
  */
-export interface TurnNode {
+export interface FairQueueNode {
   /** The number of tickets that wait at or below this node. */
   readonly waiting: number;
   /** The virtual time at which the node is served next among its siblings. */
@@ -50,11 +50,11 @@ export interface TurnNode {
   /** Breaks ties between siblings with the same virtual time. */
   readonly sequence: number;
   /** The queue of tickets. Only a leaf has one. */
-  readonly lane: Lane | undefined;
+  readonly lane: TicketQueue | undefined;
 }
 
 /** A queue of tickets in order of arrival. */
-export interface Lane {
+export interface TicketQueue {
   readonly first: number;
   readonly last: number;
   /** The arrival time of the first ticket. */
@@ -66,7 +66,7 @@ export interface Lane {
 /**
  * Marks a level that lacks slots or units. Tickets that need them are skipped until the block ends.
  */
-export interface Block {
+export interface LevelBlock {
   readonly path: string;
   /**
    * A `work` block skips no tickets: it means that one record could not grant all eligible tickets.
@@ -86,23 +86,23 @@ export interface Block {
 }
 
 /** Queries on the fair queueing nodes and the blocks. The results depend only on their rows. */
-export interface TurnOrder {
+export interface FairQueueOrder {
   /** Returns the queue of a limit to serve next, among those that no block skips. */
-  nextLane(root: string): string | undefined;
+  nextQueue(root: string): string | undefined;
   /**
    * Returns the next queues of each class, for prefetching, even while the first level is blocked.
    */
-  comingLanes(root: string, countMax: number): readonly string[];
+  upcomingQueues(root: string, countMax: number): readonly string[];
   /** Returns the number of tickets that wait at or below a level. */
   waitingAt(path: string): number;
   /** Returns the queue with the oldest ticket that may be refused, at or below a level. */
-  oldestLane(path: string): string | undefined;
+  oldestQueue(path: string): string | undefined;
   /** Returns the queue with the oldest ticket that the budget of a level has deferred. */
   oldestDeferred(path: string): string | undefined;
   /** Returns the names of a level's blocks that skip tagged queues, in no particular order. */
   tagBlocksAt(path: string): readonly string[];
   /** Returns whether any queue has the tag of this block. */
-  hasTaggedLane(blockName: string): boolean;
+  hasTaggedQueue(blockName: string): boolean;
   /** The block or queue whose deadline is earliest. */
   readonly firstDue: { readonly name: string; readonly dueMs: number } | undefined;
 }
@@ -127,15 +127,15 @@ export interface LimitTables {
   /** Keyed by invocation id, and stored in the invocation's partition. */
   readonly claims: CachedLimitRows<Claims>;
   /** Keyed by `ticketName`. */
-  readonly tickets: CachedLimitRows<HomeTicket>;
-  /** Keyed by `placeName`. */
+  readonly tickets: CachedLimitRows<CoordinatorTicket>;
+  /** Keyed by `queuedTicketName`. */
   readonly queued: CachedLimitRows<QueuedTicket>;
   /** Keyed by the level's path. */
   readonly meters: CachedLimitRows<Meter>;
-  readonly nodes: ResidentLimitRows<TurnNode>;
+  readonly nodes: ResidentLimitRows<FairQueueNode>;
   /** Keyed by `blockName`. */
-  readonly blocks: ResidentLimitRows<Block>;
-  readonly order: TurnOrder;
+  readonly blocks: ResidentLimitRows<LevelBlock>;
+  readonly order: FairQueueOrder;
 }
 
 export function ticketName(ticket: {
@@ -146,22 +146,22 @@ export function ticketName(ticket: {
   return `${ticket.path}/${ticket.invocationId}/${ticket.number}`;
 }
 
-export function placeName(lane: string, number: number): string {
-  return `${lane}/${number}`;
+export function queuedTicketName(queue: string, number: number): string {
+  return `${queue}/${number}`;
 }
 
 /**
  * Returns what a block's level is short of. A level has a separate block for each shortage, since a
  * ticket may be affected by only one.
  */
-export function lackOf({ cause, tag }: Block): string {
+export function shortageOf({ cause, tag }: LevelBlock): string {
   if (tag !== undefined) return tag;
   if (cause === "concurrency") return "slots";
   return cause === "work" ? "work" : "units";
 }
 
 /** Returns whether a block skips only the queues with its tag, instead of a whole level. */
-export function isTagBlock({ tag }: Block): boolean {
+export function isTagBlock({ tag }: LevelBlock): boolean {
   return tag !== undefined && tag !== "budget";
 }
 

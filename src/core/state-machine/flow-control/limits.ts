@@ -8,7 +8,7 @@ import { rootOf } from "./tickets.ts";
 import { handlerLimitOf, isHeldPath } from "./wait-rule.ts";
 
 /** The fields that determine which slots an invocation holds while it runs. */
-export interface Limited {
+export interface SlotHolder {
   readonly target: Pick<InvocationTarget, "scope">;
   readonly limitKey: string | undefined;
 }
@@ -17,7 +17,7 @@ export interface Limited {
  * Paths of the counters of an invocation: its scope, then one per component of its limit key.
  * Empty for invocations without a scope, which no rule can name.
  */
-export function limitPaths({ target, limitKey }: Limited): readonly string[] {
+export function limitPaths({ target, limitKey }: SlotHolder): readonly string[] {
   if (target.scope === undefined) return [];
   const paths = [target.scope];
   if (limitKey === undefined) return paths;
@@ -26,7 +26,7 @@ export function limitPaths({ target, limitKey }: Limited): readonly string[] {
 }
 
 /** True if every level that has a rule has a free slot. */
-export function hasCapacity(turn: Turn, limited: Limited): boolean {
+export function hasCapacity(turn: Turn, limited: SlotHolder): boolean {
   if (turn.state.rules().length === 0) return true;
   return limitPaths(limited).every((path) => hasFreeSlot(turn, path));
 }
@@ -45,14 +45,14 @@ function hasFreeSlot(turn: Turn, path: string): boolean {
  * Takes one slot on every level. Slots are counted even without rules, so that a later rule is
  * exact.
  */
-export function acquireSlots(turn: Turn, limited: Limited): void {
+export function acquireSlots(turn: Turn, limited: SlotHolder): void {
   for (const path of limitPaths(limited)) {
     turn.state.flow.setSlotsInUse(path, turn.state.flow.slotsInUse(path) + 1);
   }
 }
 
 /** Frees the slots. The caller then finds a waiter for them with `nextWaiter`. */
-export function releaseSlots(turn: Turn, limited: Limited): void {
+export function releaseSlots(turn: Turn, limited: SlotHolder): void {
   for (const path of limitPaths(limited)) {
     const inUse = turn.state.flow.slotsInUse(path);
     assert(inUse > 0, "a released slot was held");
@@ -66,7 +66,7 @@ export function nextWaiter(turn: Turn, scope?: string): LimitWaiter | undefined 
 }
 
 /** Returns whether the rules use fair queueing with tickets. Either all rules do, or none. */
-export function takesTurns(rules: readonly PartitionRule[]): boolean {
+export function hasFairQueueing(rules: readonly PartitionRule[]): boolean {
   return rules.length > 0 && indexOf(rules).takesTurns;
 }
 
@@ -74,7 +74,7 @@ export function takesTurns(rules: readonly PartitionRule[]): boolean {
 export function isTargetLimited(rules: readonly PartitionRule[], target: InvocationTarget) {
   const { scope } = target;
   if (handlerLimitOf(rules, target) !== undefined) return true;
-  if (scope === undefined || !takesTurns(rules)) return false;
+  if (scope === undefined || !hasFairQueueing(rules)) return false;
   const { roots } = indexOf(rules);
   return roots.has(scope) || roots.has("*");
 }

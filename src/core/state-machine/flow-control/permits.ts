@@ -10,16 +10,16 @@ import {
   NOTIFICATION_TYPES,
   PRIORITIES,
   RETRY_AFTER,
-  type StartedFacts,
+  type StartedFields,
 } from "#core/model/index";
-import type { Issuer, JournalCommandOf } from "../entries/issuer.ts";
+import type { CommandIssuer, JournalCommandOf } from "../entries/issuer.ts";
 import { JournalDraft } from "../journal-draft.ts";
 import { appendNotification, resume } from "../notifications.ts";
 import { wouldResolve } from "../resolve-future.ts";
 import type { Turn } from "../turn.ts";
 import { ensureClaims } from "./attempts.ts";
 import { changeClaims, claimsOf, grantOf } from "./claims.ts";
-import { askForPermit } from "./collect.ts";
+import { requestPermit } from "./collect.ts";
 import { startLease } from "./leases.ts";
 import { returnPermit, returnUnused } from "./returns.ts";
 import { isCancelled, ownPaths } from "./ticket-plan.ts";
@@ -33,13 +33,17 @@ export const PERMITS_MAX = 1_000;
  * A request waits at least this long for its coordinator's first response, even if its `max_wait`
  * is shorter.
  */
-const ANSWER_MS = 2_000;
+const FIRST_RESPONSE_MS = 2_000;
 
 /** `null` as JSON. */
 const NULL = { kind: "success", value: Uint8Array.of(0x6e, 0x75, 0x6c, 0x6c) } as const;
 
 /** Applies a call of the built-in service for permits. */
-export function applyPermit(turn: Turn, issuer: Issuer, command: JournalCommandOf<"permit">): void {
+export function applyPermit(
+  turn: Turn,
+  issuer: CommandIssuer,
+  command: JournalCommandOf<"permit">,
+): void {
   const { calleeId: invocationId, invocationIdCompletionId, completionId, request } = command;
   const { id, draft } = issuer;
   const announced = { kind: "invocation-id", invocationId } as const;
@@ -72,8 +76,8 @@ export function applyPermit(turn: Turn, issuer: Issuer, command: JournalCommandO
     const { limit: path, cost, maxWaitMs } = request;
     const priority = request.priority ?? issuer.status.metadata.flow?.priority ?? PRIORITIES.usual;
     const askedMs = hasWaitRule(turn.state) ? Math.floor(turn.nowMs) : undefined;
-    const dueMs = maxWaitMs && Math.ceil(turn.nowMs + Math.max(maxWaitMs, ANSWER_MS));
-    const shorter = maxWaitMs !== undefined && maxWaitMs < ANSWER_MS && { maxWaitMs };
+    const dueMs = maxWaitMs && Math.ceil(turn.nowMs + Math.max(maxWaitMs, FIRST_RESPONSE_MS));
+    const shorter = maxWaitMs !== undefined && maxWaitMs < FIRST_RESPONSE_MS && { maxWaitMs };
     const late = askedMs !== undefined && isCancelled(turn.state, id) && { calleeId: invocationId };
     const name = `${id}.${completionId}`;
     const permit = {
@@ -88,7 +92,7 @@ export function applyPermit(turn: Turn, issuer: Issuer, command: JournalCommandO
       ...late,
     };
     changeClaims(turn, id, { permits: [...permits, permit] });
-    askForPermit(turn, id, permit);
+    requestPermit(turn, id, permit);
   }
 }
 
@@ -97,7 +101,7 @@ export function applyPermit(turn: Turn, issuer: Issuer, command: JournalCommandO
  * before it sees its cancellation, and never read the response. Its SDK then cancels that call. The
  * SDK cancels all earlier calls too, but their permits stay, since the handler may be using them.
  */
-export function cancelLateRequest(turn: Turn, issuer: Issuer, calleeId: InvocationId): void {
+export function cancelLateRequest(turn: Turn, issuer: CommandIssuer, calleeId: InvocationId): void {
   const { id, status, draft } = issuer;
   if (status.metadata.hasClaims !== true) return;
   const { permits, tickets } = claimsOf(turn.state, id);
@@ -161,22 +165,22 @@ function deliverPermit(turn: Turn, id: InvocationId, status: InvocationStatus, p
 }
 
 /** Writes the permits that a call has leased into its journal, just before its attempt begins. */
-export function withLeasedPermits<Facts extends StartedFacts>(
+export function withLeasedPermits<Facts extends StartedFields>(
   turn: Turn,
   id: InvocationId,
-  facts: Facts,
-): Facts {
+  started: Started,
+): Started {
   const claims = claimsOf(turn.state, id);
   const names = claims.tickets.flatMap((held) => (isUndelivered(claims, held) ? held.permit : []));
-  if (names.length === 0) return facts;
+  if (names.length === 0) return started;
   const permits = claims.permits.filter(({ name }) => names.includes(name));
-  const draft = new JournalDraft(turn, { id, token: undefined }, facts);
+  const draft = new JournalDraft(turn, { id, token: undefined }, started);
   for (const permit of permits) {
     const completionId = permit.completionId as number;
     draft.appendCompletion(NOTIFICATION_TYPES.call, completionId, resultOf(permit));
   }
   markDelivered(turn, id, permits);
-  return { ...facts, journal: draft.position() };
+  return { ...started, journal: draft.position() };
 }
 
 function markDelivered(turn: Turn, id: InvocationId, delivered: readonly Permit[]): void {
@@ -217,8 +221,8 @@ export function withdrawRequests(
   const withdrawn = permits.filter((each) => each.completionId !== undefined && selects(each));
   if (withdrawn.length === 0) return withdrawn;
   const names = new Set<string | undefined>(withdrawn.map(({ name }) => name));
-  const asked = tickets.filter(({ permit }) => names.has(permit));
-  returnUnused(turn, id, asked);
+  const requested = tickets.filter(({ permit }) => names.has(permit));
+  returnUnused(turn, id, requested);
   changeClaims(turn, id, { permits: permits.filter(({ name }) => !names.has(name)) });
   return withdrawn;
 }
@@ -230,7 +234,7 @@ export function noteQueued(turn: Turn, id: InvocationId, { permit: name }: HeldT
   const permits = claimsOf(turn.state, id).permits.map((each) => {
     const { maxWaitMs, dueMs } = each;
     if (each.name !== name || maxWaitMs === undefined || dueMs === undefined) return each;
-    return { ...each, dueMs: dueMs - ANSWER_MS + maxWaitMs, maxWaitMs: undefined };
+    return { ...each, dueMs: dueMs - FIRST_RESPONSE_MS + maxWaitMs, maxWaitMs: undefined };
   });
   changeClaims(turn, id, { permits });
 }

@@ -7,16 +7,16 @@ import type { InvocationId } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
-import { passesAtOnce } from "./collect.ts";
+import { needsForcedGrant } from "./collect.ts";
 import { sendGrant } from "./home/limit-home.ts";
-import { homeOf } from "./tickets.ts";
+import { coordinatorOf } from "./tickets.ts";
 
 export function applyRepeatTickets(turn: Turn, command: CommandOf<"wake-limits">): void {
   const { claimants = [], granted = [] } = command;
   const { claims, tickets } = turn.state.limits;
   claims.expect(claimants);
   tickets.expect(granted);
-  for (const id of claimants) askAgain(turn, id);
+  for (const id of claimants) requestAgain(turn, id);
   for (const name of granted) {
     const row = tickets.get(name);
     // Repeat only grants. If an invocation has lost a waiting ticket, it returns it once it is
@@ -25,20 +25,20 @@ export function applyRepeatTickets(turn: Turn, command: CommandOf<"wake-limits">
   }
 }
 
-function askAgain(turn: Turn, id: InvocationId): void {
+function requestAgain(turn: Turn, id: InvocationId): void {
   const claims = turn.state.limits.claims.get(id);
   if (claims === undefined) return;
   for (const held of claims.tickets) {
     const { ticket } = held;
-    const isAsked = held.state === "asked";
+    const isPending = held.state === "asked";
     const isAwaited = ticket.number === claims.awaited;
     send(turn, {
       kind: "ask-ticket",
-      targetId: homeOf(ticket.path),
+      targetId: coordinatorOf(ticket.path),
       // A coordinator that has lost a grant counts its slots again, even beyond the limit.
-      ticket: isAsked ? ticket : { ...ticket, charge: [] },
-      isForced: !isAsked || (isAwaited && passesAtOnce(turn.state, claims, held)),
-      wantsReceipt: isAsked && claims.senders !== undefined,
+      ticket: isPending ? ticket : { ...ticket, charge: [] },
+      isForced: !isPending || (isAwaited && needsForcedGrant(turn.state, claims, held)),
+      wantsReceipt: isPending && claims.senders !== undefined,
       isRepeated: true,
     });
   }

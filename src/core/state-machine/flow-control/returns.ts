@@ -2,13 +2,19 @@
  * Reports from an invocation to the coordinators of its tickets: starts, outcomes, and returned
  * tickets.
  */
-import type { FailureNote, InvocationId, Rejection, Units } from "#core/model/index";
+import type { AttemptFailureReport, BackOffError, InvocationId, Units } from "#core/model/index";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
-import { answerSenders, type Claimant, changeClaims, claimsOf, deleteClaims } from "./claims.ts";
 import {
+  type Claimant,
+  changeClaims,
+  claimsOf,
+  deleteClaims,
+  replyToWaitingSends,
+} from "./claims.ts";
+import {
+  coordinatorOf,
   type HeldTicket,
-  homeOf,
   isRetaken,
   type Reservation,
   type Settlement,
@@ -53,7 +59,7 @@ function giveBack(turn: Turn, id: InvocationId, returned: Return): void {
     if (held === undefined && settlements.length === 0) return;
     send(turn, {
       kind: "report-ticket",
-      targetId: homeOf(path),
+      targetId: coordinatorOf(path),
       invocationId: id,
       number,
       path,
@@ -90,7 +96,11 @@ export function reportStarts(turn: Turn, id: InvocationId, upTo: number): void {
  * Reports that a step has failed terminally with a back-off error. The invocation's limits back
  * off, and the attempt continues.
  */
-export function reportRejection(turn: Turn, id: InvocationId, { word, delayMs }: Rejection): void {
+export function reportRejection(
+  turn: Turn,
+  id: InvocationId,
+  { word, delayMs }: BackOffError,
+): void {
   const selects = (held: HeldTicket): boolean => isGranted(held) && held.purpose !== "kept";
   const outcome = { kind: "rejected", word, delayMs } as const;
   giveBack(turn, id, { selects, ends: () => false, hasStarted: true, outcome });
@@ -112,7 +122,7 @@ export function returnOnSuspension(turn: Turn, id: InvocationId): void {
  * Reports a failed attempt, after which the next attempt counts as a new start. The reserved units
  * count as spent, unless the attempt never reached its handler or failed with a back-off error.
  */
-export function returnOnFailure(turn: Turn, id: InvocationId, note: FailureNote): void {
+export function returnOnFailure(turn: Turn, id: InvocationId, note: AttemptFailureReport): void {
   const { owesStart, awaited } = claimsOf(turn.state, id);
   const { word, delayMs, freesSlots, neverStarted } = note;
   if (neverStarted && hasWaitRule(turn.state)) refundAssumedStarts(turn, id);
@@ -190,7 +200,7 @@ function halt(turn: Turn, id: InvocationId, selects: Return["selects"]): void {
 /** Returns all tickets of an invocation that has ended, and removes its claims. */
 export function returnOnEnd(turn: Turn, claimant: Claimant, isSuccess: boolean): void {
   const { id } = claimant;
-  answerSenders(turn, claimant);
+  replyToWaitingSends(turn, claimant);
   const { owesStart, awaited, used } = claimsOf(turn.state, id);
   giveBack(turn, id, {
     selects: all,

@@ -3,12 +3,12 @@
  * them.
  */
 import {
-  CALLS,
+  CALLS_UNIT,
   CANCEL_SIGNAL,
   type InvocationId,
   type InvocationMetadata,
   isEventService,
-  isRecord,
+  isSourceRecord,
   PRIORITIES,
   type Units,
 } from "#core/model/index";
@@ -31,21 +31,21 @@ import { addUnits } from "./units.ts";
 import { hasWaitRule, limitOf } from "./wait-rule.ts";
 
 /** An invocation that collects the tickets for an attempt. */
-export interface Collector {
+export interface TicketCollector {
   readonly id: InvocationId;
   readonly metadata: InvocationMetadata;
   /** The invocation has never run, so a limit may refuse it. */
   readonly isFirst: boolean;
 }
 
-interface Plan extends Collector {
+interface Plan extends TicketCollector {
   readonly state: PartitionState;
   readonly claims: Claims;
 }
 
 /** Returns the units that one start reserves: one call, plus its cost. */
 export function chargeOf(cost: Units): Units {
-  return addUnits([[CALLS, 1]], cost);
+  return addUnits([[CALLS_UNIT, 1]], cost);
 }
 
 /**
@@ -74,7 +74,7 @@ export function ownPaths(
  */
 export function planTickets(
   state: PartitionState,
-  collector: Collector,
+  collector: TicketCollector,
   claims: Claims,
 ): readonly WantedTicket[] {
   const plan = { ...collector, state, claims };
@@ -150,7 +150,7 @@ function ticketOf(
  */
 function kindOf({ isFirst, metadata }: Plan): Ticket["kind"] {
   if (!isFirst) return "again";
-  return isRecord(metadata) || isEventService(metadata.target.service) ? "patient" : "new";
+  return isSourceRecord(metadata) || isEventService(metadata.target.service) ? "patient" : "new";
 }
 
 /** Returns the bit set of the levels whose rules hold a slot until the invocation ends. */

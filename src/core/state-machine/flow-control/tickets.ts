@@ -224,7 +224,7 @@ export interface Permit {
 }
 
 /** A client's send that waits for a limit to accept or refuse its invocation. */
-export interface Sender extends RequestId {
+export interface WaitingSend extends RequestId {
   readonly status: "accepted" | "previously-accepted";
 }
 
@@ -252,7 +252,7 @@ export interface Claims {
    * Sends that wait until a limit has accepted or refused the invocation. Undefined once that is
    * decided.
    */
-  readonly senders: readonly Sender[] | undefined;
+  readonly senders: readonly WaitingSend[] | undefined;
   /** The units that the invocation's output reports as used. */
   readonly used: Units;
   /**
@@ -321,7 +321,7 @@ const NO_UUID = new Uint8Array(16);
  * Returns an id that routes to a limit's coordinator: the partition of the scope with the limit's
  * name.
  */
-export function homeOf(path: string): InvocationId {
+export function coordinatorOf(path: string): InvocationId {
   writeKeyPartition(rootOf(path), partitionKey);
   return invocationIdFromParts(partitionKey, NO_UUID);
 }

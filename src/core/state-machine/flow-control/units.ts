@@ -8,11 +8,12 @@ export function countOf(units: Units, unit: string): number {
 /** Adds or subtracts units. Units that reach zero are left out. */
 export function addUnits(units: Units, added: Units, sign: 1 | -1 = 1): Units {
   const sums = new Map(units);
-  for (const [unit, count] of added) sums.set(unit, bounded((sums.get(unit) ?? 0) + sign * count));
+  for (const [unit, count] of added)
+    sums.set(unit, clampCount((sums.get(unit) ?? 0) + sign * count));
   return [...sums].filter(([, count]) => count > 0);
 }
 
 /** Clamps a count to the range that can be stored, whatever handlers report. */
-export function bounded(count: number): number {
+export function clampCount(count: number): number {
   return Math.max(0, Math.min(count, Number.MAX_SAFE_INTEGER));
 }

@@ -50,7 +50,7 @@ export type WaitReason =
   | { readonly kind: "invoked" };
 
 /** Slots that a call has under one limit. */
-export interface Holding {
+export interface HeldSlots {
   readonly kind: "slot" | "until-end" | "permit";
   readonly path: string;
   /** The levels of the path on which the call has a slot. */
@@ -63,11 +63,11 @@ export interface Holding {
   readonly leaseUntilMs: number | undefined;
 }
 
-export interface Wait {
+export interface InvocationWait {
   readonly reason: WaitReason;
   readonly sinceMs: number;
   readonly holdsKey: boolean;
-  readonly holds: readonly Holding[];
+  readonly holds: readonly HeldSlots[];
   /** The permits that the handler has requested, and that are not granted yet. */
   readonly permits: readonly { readonly completionId: number; readonly ticket: Ticket }[];
 }
@@ -77,7 +77,7 @@ export interface Wait {
  * order of arrival, used for paused queues, held services, and scopes whose rules have no fair
  * queueing.
  */
-export function queueOf(status: InvocationStatus) {
+export function queueKindOf(status: InvocationStatus) {
   if (status.kind !== "inboxed") return undefined;
   const { kind, sequence } = status.queue;
   if (kind === "limit") return sequence === WITH_TICKETS ? "tickets" : "arrival";
@@ -85,14 +85,14 @@ export function queueOf(status: InvocationStatus) {
 }
 
 /** Describes the wait of a call. Returns undefined if the call has ended or does not exist. */
-export function waitOf(state: PartitionState, id: InvocationId): Wait | undefined {
+export function waitOf(state: PartitionState, id: InvocationId): InvocationWait | undefined {
   const status = state.invocations.get(id);
   if (status === undefined || status.kind === "completed") return undefined;
   const { target, hasClaims } = status.metadata;
   const claims = hasClaims === true ? state.limits.claims.get(id) : undefined;
-  const asked = claims?.tickets.filter((held) => held.state === "asked") ?? [];
-  const awaited = asked.find(({ ticket }) => ticket.number === claims?.awaited);
-  const byPermit = new Map(asked.map(({ permit, ticket }) => [permit, ticket]));
+  const pending = claims?.tickets.filter((held) => held.state === "asked") ?? [];
+  const awaited = pending.find(({ ticket }) => ticket.number === claims?.awaited);
+  const byPermit = new Map(pending.map(({ permit, ticket }) => [permit, ticket]));
   return {
     reason: awaited ? { kind: "ticket", ticket: awaited.ticket } : reasonOf(state, id, status),
     sinceMs:
@@ -125,7 +125,7 @@ function reasonOf(
 
 function reasonInQueue(state: PartitionState, id: InvocationId, status: InboxedStatus): WaitReason {
   const { metadata } = status;
-  const queue = queueOf(status);
+  const queue = queueKindOf(status);
   const group = metadata.flow?.group;
   if (queue === "group" && group !== undefined) {
     return { kind: "group", homeId: metadata.seat?.homeId ?? group.id, mode: group.mode };
@@ -147,14 +147,14 @@ function reasonInQueue(state: PartitionState, id: InvocationId, status: InboxedS
   return { kind: "scope", path: metadata.target.scope ?? "", concurrency: undefined };
 }
 
-function directSlotsOf(status: InvocationStatus, claims: Claims | undefined): readonly Holding[] {
+function directSlotsOf(status: InvocationStatus, claims: Claims | undefined): readonly HeldSlots[] {
   const levels = limitPaths(status.metadata);
   const path = levels.at(-1);
   if (path === undefined || !(claims?.holdsSlots ?? status.kind === "invoked")) return [];
   return [{ kind: "slot", path, levels, number: undefined, leaseUntilMs: undefined }];
 }
 
-const KINDS: Partial<Record<HeldTicket["purpose"], Holding["kind"]>> = {
+const KINDS: Partial<Record<HeldTicket["purpose"], HeldSlots["kind"]>> = {
   run: "slot",
   kept: "until-end",
   permit: "permit",
@@ -168,7 +168,7 @@ function grantsOf(
   state: PartitionState,
   status: InvocationStatus,
   claims: Claims,
-): readonly Holding[] {
+): readonly HeldSlots[] {
   const isFirst = status.kind === "inboxed" && !hasRun(status);
   const leased = new Set(claims.leaseUntilMs ? leasedTickets(state.rules(), claims, isFirst) : []);
   return claims.tickets.flatMap((held) => {

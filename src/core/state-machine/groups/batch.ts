@@ -14,8 +14,8 @@ import {
   type InvocationRequest,
   type InvocationResult,
   joinLists,
+  NO_GROUP_OPTIONS,
   NO_LIST_PROBLEM,
-  NO_OPTIONS,
   PRIORITIES,
   packParts,
   UNREADABLE_COST,
@@ -23,21 +23,21 @@ import {
   unpackParts,
 } from "#core/model/index";
 import { acceptRequest } from "../accept-request.ts";
-import type { Ending } from "../completion.ts";
+import type { InvocationEnding } from "../completion.ts";
 import { ruledLevels } from "../flow-control/levels.ts";
 import { ownPaths } from "../flow-control/ticket-plan.ts";
 import { addUnits, countOf } from "../flow-control/units.ts";
 import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import { send, sendLater } from "../messages.ts";
 import type { Turn } from "../turn.ts";
-import { type Group, type Member, SHARED } from "./group-row.ts";
-import { emptyGroup, share } from "./runs.ts";
+import { type Group, type GroupMember, SHARED_COMPLETION_ID } from "./group-row.ts";
+import { emptyGroup, shareResult } from "./runs.ts";
 
-export const NO_LIST = failureOf(400, NO_LIST_PROBLEM);
+export const NO_LIST_FAILURE = failureOf(400, NO_LIST_PROBLEM);
 const NO_REQUESTER = { sink: undefined, submission: undefined };
 
 /** Returns how full a batch of these calls would be, where 1 means full. */
-export function fillOf(members: readonly Member[], itemsMax: number): number {
+export function batchFillOf(members: readonly GroupMember[], itemsMax: number): number {
   let items = 0;
   let bytes = 0;
   for (const { call } of members) {
@@ -50,14 +50,17 @@ export function fillOf(members: readonly Member[], itemsMax: number): number {
 }
 
 /** Splits calls, in order, into batches whose cost exceeds no rate or budget. */
-export function cutToFit({ state }: Turn, members: readonly Member[]): readonly Member[][] {
+export function splitBatchToFit(
+  { state }: Turn,
+  members: readonly GroupMember[],
+): readonly GroupMember[][] {
   const rules = state.rules();
   // The calls of a batch have the same scope, limit key and limit.
   const paths = hasWaitRule(state) ? ownPaths(rules, members[0]?.call as InvocationRequest) : [];
   const amounts = paths
     .flatMap((path) => ruledLevels(rules, path))
     .flatMap(({ limits }) => [...limits.rates, ...limits.budgets]);
-  const batches: Member[][] = [];
+  const batches: GroupMember[][] = [];
   let sum: Units = [];
   for (const member of members) {
     const cost = member.call?.flow?.cost ?? [];
@@ -92,7 +95,7 @@ export function runBatch(
   const lists = calls.map(({ payload }) => payload);
   const isEncrypted = lists.some((list) => encryptedKindOf(list) !== undefined);
   const payload = isEncrypted ? packParts(ENCRYPTED_KINDS.joined, lists) : joinLists(lists);
-  const group = { ...NO_OPTIONS, id, mode: "batch", items: undefined, parts } as const;
+  const group = { ...NO_GROUP_OPTIONS, id, mode: "batch", items: undefined, parts } as const;
   const first = calls[0] as InvocationRequest;
   // A limit must not refuse a batch that contains a source record.
   const { invokedBy, flow: own } = waiting.find(({ isRecord }) => isRecord)?.call ?? first;
@@ -138,7 +141,7 @@ function wrongShape(id: InvocationId, parts: readonly number[]): InvocationResul
  * Turns the success of a batch into a failure if its result cannot be split. The batch then fails
  * like its calls, so that operators can find it.
  */
-export function checkShape({ state }: Turn, ending: Ending): Ending {
+export function checkBatchResult({ state }: Turn, ending: InvocationEnding): InvocationEnding {
   const { id, status, result } = ending;
   const parts = status.metadata.flow?.group?.parts ?? [];
   if (parts.length === 0 || result.kind !== "success" || !hasWaitRule(state)) return ending;
@@ -150,14 +153,19 @@ export function shareParts(turn: Turn, id: InvocationId, group: Group, value: Ui
   const { followers, parts } = group;
   const values = divide(value, parts);
   if (values === undefined) {
-    share(turn, id, group, { result: wrongShape(id, parts), hasRun: true });
+    shareResult(turn, id, group, { result: wrongShape(id, parts), hasRun: true });
     return;
   }
   const runId = hasWaitRule(turn.state) ? id : undefined;
   for (const [index, { id: targetId, ticket: incarnation }] of followers.entries()) {
     // Copy the part, since retaining a view would keep the whole result in memory.
     const result = { kind: "success", value: new Uint8Array(values[index] as Uint8Array) } as const;
-    const to = { targetId, incarnation, completionId: SHARED, notificationType: GROUP_RESULT };
+    const to = {
+      targetId,
+      incarnation,
+      completionId: SHARED_COMPLETION_ID,
+      notificationType: GROUP_RESULT,
+    };
     sendLater(turn, { kind: "complete", ...to, result, runId });
   }
 }

@@ -8,12 +8,12 @@ import {
   type InvocationId,
   type InvocationRequest,
   type InvocationResult,
-  type RecordPosition,
+  type SourceRecordPosition,
 } from "#core/model/index";
 import type { InvocationSink } from "../outbox-message.ts";
 
 /** A call as its group stores it. */
-export interface Member {
+export interface GroupMember {
   readonly id: InvocationId;
   readonly ticket: number;
   /** The full request with its input list, while the call waits for a batch. */
@@ -38,15 +38,15 @@ export interface Member {
 export interface Group {
   readonly service: string;
   /** The call that has been ordered to run, until its end is reported. */
-  readonly runner: Member | undefined;
+  readonly runner: GroupMember | undefined;
   /** Calls that get the result of the runner, oldest first. */
-  readonly followers: readonly Member[];
+  readonly followers: readonly GroupMember[];
   /** Calls that wait for the next run, oldest first. */
-  readonly waiting: readonly Member[];
+  readonly waiting: readonly GroupMember[];
   /** For the run of a batch: the number of result items that each follower gets. */
   readonly parts: readonly number[];
   /** The collection window of a debounce or batch that has waiting calls. */
-  readonly window?: Window | undefined;
+  readonly window?: GroupWindow | undefined;
   /** For a singleton: the time of the last `run` order to the runner. */
   readonly toldAtMs?: number | undefined;
   /** A newer call has cancelled the runner. */
@@ -70,7 +70,7 @@ export interface OpenGroup {
 }
 
 /** The period in which a debounce or batch collects calls. */
-export interface Window {
+export interface GroupWindow {
   readonly openedAtMs: number;
   readonly dueMs: number;
   /**
@@ -89,11 +89,11 @@ export interface GroupTable {
 }
 
 /** A call's request to join its group. */
-export interface Joining {
+export interface GroupJoinRequest {
   readonly targetId: InvocationId;
   readonly service: string;
   readonly group: CallGroup;
-  readonly member: Member;
+  readonly member: GroupMember;
   readonly handler?: string | undefined;
   /**
    * The source record is a duplicate. No call joins, but the message fills its position in the
@@ -110,11 +110,11 @@ export interface SourceOrder {
   /** The start of the newest chain. A sender begins one when it reads its source again. */
   readonly chainMs: number;
   /** The record with the highest offset that has joined since that chain began. */
-  readonly last: RecordPosition | undefined;
+  readonly last: SourceRecordPosition | undefined;
   /** Since when a record is held, or else when the last one joined. */
   readonly sinceMs: number;
   /** Records that wait for their predecessor, sorted by offset. */
-  readonly held: readonly Joining[];
+  readonly held: readonly GroupJoinRequest[];
 }
 
 /**
@@ -122,12 +122,12 @@ export interface SourceOrder {
  */
 export type GroupMessage =
   /** Tells the coordinator about a new call. */
-  | (Joining & { readonly kind: "join-group" })
+  | (GroupJoinRequest & { readonly kind: "join-group" })
   /** Tells the coordinator that a call has ended. */
   | {
       readonly kind: "leave-group";
       readonly targetId: InvocationId;
-      readonly member: Member;
+      readonly member: GroupMember;
       /** Undefined if the call has no result to share. Another call then runs instead. */
       readonly result: InvocationResult | undefined;
       readonly hasRun: boolean;
@@ -149,14 +149,14 @@ export type GroupMessage =
 export type GroupOrder = Extract<GroupMessage, { readonly kind: "group-order" }>;
 
 /** A pseudo completion id: the result comes from a run, and is retained as the call's own. */
-export const SHARED = 0;
+export const SHARED_COMPLETION_ID = 0;
 /** A pseudo completion id: nothing has run, so the idempotency key stays unused. */
-export const REFUSED = 1;
+export const REFUSED_COMPLETION_ID = 1;
 
 /** Returns a member as a sink, so that members get their results in pages like other callers. */
 export function sinkOf(
-  { id, ticket }: Member,
-  completionId: typeof SHARED | typeof REFUSED,
+  { id, ticket }: GroupMember,
+  completionId: typeof SHARED_COMPLETION_ID | typeof REFUSED_COMPLETION_ID,
   runId?: InvocationId,
 ): InvocationSink {
   const notificationType = GROUP_RESULT;

@@ -11,7 +11,7 @@ import {
 } from "#core/model/index";
 import { dropWaitingExpiry } from "../objects/expiry.ts";
 import type { Turn } from "../turn.ts";
-import type { Group, Member, OpenGroup } from "./group-row.ts";
+import type { Group, GroupMember, OpenGroup } from "./group-row.ts";
 import { earlierRunId, runNext } from "./runs.ts";
 import { closeWindow } from "./window.ts";
 
@@ -73,7 +73,7 @@ export function startEarlierCalls(turn: Turn, call: InvocationMetadata): void {
   for (const { id } of due) startWaiting(turn, id);
 }
 
-function nextRunners(waiting: readonly Member[]): readonly InvocationId[] {
+function nextRunners(waiting: readonly GroupMember[]): readonly InvocationId[] {
   return (waiting[0]?.isSequel === true ? waiting : waiting.slice(-1)).map(({ id }) => id);
 }
 

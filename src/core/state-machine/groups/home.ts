@@ -1,13 +1,13 @@
 /** Handles calls that join or leave a group, in the group's coordinator partition. */
 import type { Turn } from "../turn.ts";
 import { shareParts } from "./batch.ts";
-import type { GroupMessage, Joining, Member } from "./group-row.ts";
+import type { GroupJoinRequest, GroupMember, GroupMessage } from "./group-row.ts";
 import { dropHeld } from "./record-order.ts";
-import { earlierRunId, emptyGroup, runNewest, runNext, share } from "./runs.ts";
+import { earlierRunId, emptyGroup, runNewest, runNext, shareResult } from "./runs.ts";
 import { joinSingleton } from "./singleton.ts";
-import { joinWindow, removeTimer } from "./window.ts";
+import { joinWindow, removeGroupTimer } from "./window.ts";
 
-export function joinGroup(turn: Turn, message: Joining): void {
+export function joinGroup(turn: Turn, message: GroupJoinRequest): void {
   const group = turn.state.groups.get(message.targetId) ?? emptyGroup(message.service);
   const { mode } = message.group;
   if (mode === "debounce" || mode === "batch") joinWindow(turn, group, message);
@@ -23,11 +23,11 @@ export function leaveGroup(
   { targetId, member, result, hasRun }: GroupMessage & { readonly kind: "leave-group" },
 ): void {
   const { groups } = turn.state;
-  const isOther = ({ id, ticket }: Member) => id !== member.id || ticket !== member.ticket;
+  const isOther = ({ id, ticket }: GroupMember) => id !== member.id || ticket !== member.ticket;
   const present = groups.get(targetId)?.runner;
   const earlierId = (present === undefined || isOther(present)) && earlierRunId(targetId, member);
-  const homeId = earlierId && groups.get(earlierId) !== undefined ? earlierId : targetId;
-  const group = groups.get(homeId);
+  const rowId = earlierId && groups.get(earlierId) !== undefined ? earlierId : targetId;
+  const group = groups.get(rowId);
   if (member.isRecord === true) dropHeld(turn, targetId, member);
   if (group === undefined) return;
   const { runner, followers, waiting, parts } = group;
@@ -38,15 +38,15 @@ export function leaveGroup(
       waiting: waiting.filter(isOther),
     };
     if (runner !== undefined || rest.waiting.length > 0) {
-      turn.state.groups.put(homeId, rest);
+      turn.state.groups.put(rowId, rest);
       return;
     }
-    removeTimer(turn, homeId, group);
-    turn.state.groups.delete(homeId);
+    removeGroupTimer(turn, rowId, group);
+    turn.state.groups.delete(rowId);
     return;
   }
   if (result === undefined && followers.length > 0) {
-    runNewest(turn, homeId, group, followers);
+    runNewest(turn, rowId, group, followers);
     return;
   }
   const isRefused = result !== undefined && !hasRun && parts.length === 0;
@@ -54,13 +54,13 @@ export function leaveGroup(
     // Source records wait for the limit instead of being refused, since no caller would retry them.
     const records = followers.filter(({ isRecord }) => isRecord);
     const others = followers.filter(({ isRecord }) => !isRecord);
-    share(turn, homeId, { runner, followers: others }, { result, hasRun });
-    runNewest(turn, homeId, group, records);
+    shareResult(turn, rowId, { runner, followers: others }, { result, hasRun });
+    runNewest(turn, rowId, group, records);
     return;
   }
   // A refused batch is not retained, so its calls get no run id.
   const run = { runner: hasRun || parts.length === 0 ? runner : undefined, followers };
-  if (result?.kind === "success" && parts.length > 0) shareParts(turn, homeId, group, result.value);
-  else if (result !== undefined) share(turn, homeId, run, { result, hasRun });
-  runNext(turn, homeId, group);
+  if (result?.kind === "success" && parts.length > 0) shareParts(turn, rowId, group, result.value);
+  else if (result !== undefined) shareResult(turn, rowId, run, { result, hasRun });
+  runNext(turn, rowId, group);
 }

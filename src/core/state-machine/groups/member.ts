@@ -15,17 +15,17 @@ import {
   type InvocationResult,
   type InvocationStatus,
   isExclusive,
-  isRecord,
+  isSourceRecord,
   KILLED,
 } from "#core/model/index";
 import { cancel } from "../commands/cancel-invocation.ts";
 import { completeRefused, completeUnstarted, completeWithShared } from "../completion.ts";
-import { admit, type Candidate } from "../flow-control/admission.ts";
+import { type AdmissionCandidate, admit } from "../flow-control/admission.ts";
 import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import { send, sendLater } from "../messages.ts";
 import type { OutboxMessage } from "../outbox-message.ts";
 import type { Turn } from "../turn.ts";
-import { type GroupOrder, type Member, REFUSED } from "./group-row.ts";
+import { type GroupMember, type GroupOrder, REFUSED_COMPLETION_ID } from "./group-row.ts";
 import {
   countGroupedCall,
   listGroup,
@@ -34,7 +34,7 @@ import {
   uncountGroupedCall,
 } from "./grouped-calls.ts";
 import { joinGroup } from "./home.ts";
-import { replace } from "./replacement.ts";
+import { cancelReplaced } from "./replacement.ts";
 
 const OF_NEW_CALL = {
   isAwaited: undefined,
@@ -44,11 +44,11 @@ const OF_NEW_CALL = {
 };
 
 /** Admits a call that is due, through its group if it has one. */
-export function enter(turn: Turn, candidate: Candidate): void {
+export function admitOrJoinGroup(turn: Turn, candidate: AdmissionCandidate): void {
   const { metadata } = candidate;
   const group = metadata.flow?.group;
   if (group !== undefined && group.parts.length > 0) {
-    admit(turn, seated(candidate, { homeId: group.id, ticket: 0 }));
+    admit(turn, withMembership(candidate, { homeId: group.id, ticket: 0 }));
     return;
   }
   // A restart has an older input than the calls that wait.
@@ -58,7 +58,7 @@ export function enter(turn: Turn, candidate: Candidate): void {
   else join(turn, candidate, group);
 }
 
-function join(turn: Turn, candidate: Candidate, given: CallGroup): void {
+function join(turn: Turn, candidate: AdmissionCandidate, given: CallGroup): void {
   const { service, handler, serviceType } = candidate.metadata.target;
   const isFormat6 = given.isOfKey === true || hasWaitRule(turn.state);
   const group = isFormat6 && candidate.sinks.length > 0 ? { ...given, isAwaited: true } : given;
@@ -77,11 +77,11 @@ function join(turn: Turn, candidate: Candidate, given: CallGroup): void {
     resumed,
   });
   if (isCounted) countGroupedCall(turn, metadata.target);
-  const member: Member = {
+  const member: GroupMember = {
     id,
     ticket,
     call: group.items === undefined ? undefined : callOf(turn, id, metadata),
-    isRecord: isRecord(metadata) || undefined,
+    isRecord: isSourceRecord(metadata) || undefined,
     ...(isFormat6 && {
       priority: metadata.flow?.priority,
       sender: senderOf(metadata),
@@ -100,7 +100,10 @@ function join(turn: Turn, candidate: Candidate, given: CallGroup): void {
   }
 }
 
-function seated(candidate: Candidate, seat: InvocationMetadata["seat"]): Candidate {
+function withMembership(
+  candidate: AdmissionCandidate,
+  seat: InvocationMetadata["seat"],
+): AdmissionCandidate {
   return { ...candidate, metadata: { ...candidate.metadata, seat } };
 }
 
@@ -117,7 +120,7 @@ function callOf(turn: Turn, id: InvocationId, metadata: InvocationMetadata): Inv
     limitKey,
     executionTimeMs: undefined,
     retention,
-    invokedBy: isRecord(metadata) ? invokedBy : { kind: "service", invocationId: id, target },
+    invokedBy: isSourceRecord(metadata) ? invokedBy : { kind: "service", invocationId: id, target },
     traceParent,
     flow,
   };
@@ -160,8 +163,8 @@ export function markSequel(
 }
 
 /** Runs or cancels a call, as its group has ordered. An order may arrive more than once. */
-export function obey(turn: Turn, message: GroupOrder): void {
-  const { targetId: id, ticket, homeId, order, priority } = message;
+export function applyGroupOrder(turn: Turn, message: GroupOrder): void {
+  const { targetId: id, ticket, homeId: groupId, order, priority } = message;
   const status = turn.state.invocations.get(id);
   if (status?.metadata.seat?.ticket !== ticket || status.kind === "completed") {
     // Defer the message to a later record, since the next call that the group chooses may be gone
@@ -169,7 +172,7 @@ export function obey(turn: Turn, message: GroupOrder): void {
     const member = { id, ticket };
     sendLater(turn, {
       kind: "leave-group",
-      targetId: homeId,
+      targetId: groupId,
       member,
       result: undefined,
       hasRun: false,
@@ -177,19 +180,22 @@ export function obey(turn: Turn, message: GroupOrder): void {
   } else if (order === "cancel") {
     cancel(turn, id);
   } else if (order === "replace") {
-    replace(turn, id, status);
+    cancelReplaced(turn, id, status);
   } else if (waitsInGroup(status)) {
     const { sinks, resumed, inboxedAtMs } = status;
     let { metadata } = status;
     uncountGroupedCall(turn, metadata);
     if (priority !== undefined)
       metadata = { ...metadata, flow: { cost: [], ...metadata.flow, priority } };
-    admit(turn, seated({ id, metadata, sinks, resumed, inboxedAtMs }, { homeId, ticket }));
+    admit(
+      turn,
+      withMembership({ id, metadata, sinks, resumed, inboxedAtMs }, { homeId: groupId, ticket }),
+    );
   }
 }
 
 /** Ends a waiting call with the result that its group has sent. */
-export function takeResult(
+export function applyGroupResult(
   turn: Turn,
   message: OutboxMessage & { readonly kind: "complete" },
 ): void {
@@ -203,13 +209,13 @@ export function takeResult(
     metadata: { ...changeGroup(status.metadata, { runId }), seat: undefined },
   };
   const result = message.result as InvocationResult;
-  if (completionId !== REFUSED) completeWithShared(turn, id, left, result);
+  if (completionId !== REFUSED_COMPLETION_ID) completeWithShared(turn, id, left, result);
   else if (hasWaitRule(turn.state)) completeRefused(turn, id, left, result);
   else completeUnstarted(turn, id, left, result);
 }
 
 /** Notifies a call's group, if it has one, that the call has ended. */
-export function reportEnd(
+export function reportEndToGroup(
   turn: Turn,
   id: InvocationId,
   metadata: InvocationMetadata,

@@ -11,14 +11,14 @@ import {
   type InvocationId,
   type InvocationRequest,
   RECORD_ORDER,
-  type RecordPosition,
+  type SourceRecordPosition,
 } from "#core/model/index";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
-import type { Group, Joining, Member, SourceOrder } from "./group-row.ts";
+import type { Group, GroupJoinRequest, GroupMember, SourceOrder } from "./group-row.ts";
 import { joinGroup } from "./home.ts";
-import { emptyGroup, orderRowId, tell } from "./runs.ts";
-import { setTimer } from "./window.ts";
+import { emptyGroup, orderRowId, sendGroupOrder } from "./runs.ts";
+import { setGroupTimer } from "./window.ts";
 
 /** Beyond these bounds, the coordinator lets records join out of order. */
 const SOURCES_MAX = 1_024;
@@ -28,7 +28,7 @@ const NEWEST_WINS: readonly string[] = ["debounce", "next", "replace"];
 const CANCEL = { order: "cancel" } as const;
 
 /** Tells the group of a duplicate source record not to wait for that record. */
-export function passOver(turn: Turn, { id, target, flow }: InvocationRequest): void {
+export function skipDuplicateRecord(turn: Turn, { id, target, flow }: InvocationRequest): void {
   const group = flow?.group;
   if (group?.position === undefined) return;
   const { service, handler } = target;
@@ -37,7 +37,7 @@ export function passOver(turn: Turn, { id, target, flow }: InvocationRequest): v
 }
 
 /** Lets a call join its group, now or as soon as the previous record of its source has joined. */
-export function joinInOrder(turn: Turn, message: Joining): void {
+export function joinInOrder(turn: Turn, message: GroupJoinRequest): void {
   const { position } = message.group;
   if (position === undefined) {
     joinGroup(turn, message);
@@ -45,7 +45,7 @@ export function joinInOrder(turn: Turn, message: Joining): void {
   }
   const rowId = orderRowId(message.targetId);
   const row = turn.state.groups.get(rowId);
-  if (row === undefined) setTimer(turn, rowId, turn.nowMs + RECORD_ORDER.waitMs);
+  if (row === undefined) setGroupTimer(turn, rowId, turn.nowMs + RECORD_ORDER.waitMs);
   const others = (row?.sources ?? []).filter(({ name }) => name !== position.source);
   const known = row?.sources?.find(({ name }) => name === position.source);
   const { chainMs = 0, held = [] } = known ?? {};
@@ -63,7 +63,7 @@ export function joinInOrder(turn: Turn, message: Joining): void {
 }
 
 /** Stops waiting for overdue records, and removes idle sources. */
-export function wakeOrder(turn: Turn, rowId: InvocationId, row: Group): void {
+export function wakeRecordOrder(turn: Turn, rowId: InvocationId, row: Group): void {
   const sources = (row.sources ?? []).flatMap((source) => {
     if (turn.nowMs < source.sinceMs + RECORD_ORDER.waitMs) return source;
     return source.held.length === 0 ? [] : advance(turn, source, true);
@@ -73,16 +73,21 @@ export function wakeOrder(turn: Turn, rowId: InvocationId, row: Group): void {
     return;
   }
   turn.state.groups.put(rowId, { ...row, sources });
-  setTimer(turn, rowId, Math.min(...sources.map(({ sinceMs }) => sinceMs)) + RECORD_ORDER.waitMs);
+  setGroupTimer(
+    turn,
+    rowId,
+    Math.min(...sources.map(({ sinceMs }) => sinceMs)) + RECORD_ORDER.waitMs,
+  );
 }
 
 /** Marks a held call that has ended, so that it fills its position without joining. */
-export function dropHeld(turn: Turn, homeId: InvocationId, { id, ticket }: Member): void {
-  const rowId = orderRowId(homeId);
+export function dropHeld(turn: Turn, groupId: InvocationId, { id, ticket }: GroupMember): void {
+  const rowId = orderRowId(groupId);
   const row = turn.state.groups.get(rowId);
-  const isOwn = ({ member }: Joining) => member.id === id && member.ticket === ticket;
+  const isOwn = ({ member }: GroupJoinRequest) => member.id === id && member.ticket === ticket;
   if (!row?.sources?.some(({ held }) => held.some(isOwn))) return;
-  const drop = (each: Joining): Joining => (isOwn(each) ? { ...each, isRepeat: true } : each);
+  const drop = (each: GroupJoinRequest): GroupJoinRequest =>
+    isOwn(each) ? { ...each, isRepeat: true } : each;
   const sources = row.sources.map((source) => ({ ...source, held: source.held.map(drop) }));
   turn.state.groups.put(rowId, { ...row, sources });
 }
@@ -103,7 +108,7 @@ function advance(turn: Turn, source: SourceOrder, isForced: boolean): SourceOrde
   }
   for (const message of source.held.slice(0, count)) {
     if (message.isRepeat === true) continue;
-    if (isOutdated(message, source)) tell(turn, message.targetId, message.member, CANCEL);
+    if (isOutdated(message, source)) sendGroupOrder(turn, message.targetId, message.member, CANCEL);
     else joinGroup(turn, message);
   }
   const held = source.held.slice(count);
@@ -115,7 +120,7 @@ function advance(turn: Turn, source: SourceOrder, isForced: boolean): SourceOrde
  * A record that the group has stopped waiting for must not take the place of a newer one. The time
  * counts too, since two producers with one name may use any offsets.
  */
-function isOutdated(message: Joining, { last }: SourceOrder): boolean {
+function isOutdated(message: GroupJoinRequest, { last }: SourceOrder): boolean {
   const { offset, sentMs } = positionOf(message);
   const isOlder = last !== undefined && offset < last.offset && sentMs <= last.sentMs;
   return isOlder && NEWEST_WINS.includes(message.group.mode);
@@ -130,6 +135,6 @@ function isOverfull(others: readonly SourceOrder[], source: SourceOrder): boolea
   return count > HELD_MAX || bytes > HELD_BYTES_MAX;
 }
 
-function positionOf({ group }: Joining): RecordPosition {
-  return group.position as RecordPosition;
+function positionOf({ group }: GroupJoinRequest): SourceRecordPosition {
+  return group.position as SourceRecordPosition;
 }

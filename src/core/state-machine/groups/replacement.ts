@@ -1,5 +1,5 @@
 /**
- * Ends the running call of a `replace` singleton, even if the call cannot handle its cancellation.
+ * Ends the running call of a `cancelReplaced` singleton, even if the call cannot handle its cancellation.
  */
 import type {
   AttemptEvent,
@@ -24,7 +24,7 @@ const HANDLER_FAILURES: readonly (string | undefined)[] = ["RT0007", "RT0016"];
  * Cancels a replaced call. Each newer call repeats this order, which then only resumes a paused
  * call.
  */
-export function replace(turn: Turn, id: InvocationId, before: InvocationStatus): void {
+export function cancelReplaced(turn: Turn, id: InvocationId, before: InvocationStatus): void {
   const { seat } = before.metadata;
   if (seat === undefined || !takesNotifications(before)) {
     cancel(turn, id);
@@ -46,7 +46,7 @@ export function replace(turn: Turn, id: InvocationId, before: InvocationStatus):
  * outside of a step. A failing step or an unreachable deployment gets all the retries of the
  * policy.
  */
-export function isBeyondCancel(
+export function mustKillReplaced(
   { nowMs }: Turn,
   { metadata, journal }: InvokedStatus,
   event: Extract<AttemptEvent, { readonly kind: "fail-attempt" | "pause" }>,

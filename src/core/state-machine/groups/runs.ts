@@ -11,8 +11,15 @@ import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import { answer, send, sendLater } from "../messages.ts";
 import { answerAll } from "../sinks.ts";
 import type { Turn } from "../turn.ts";
-import { type Group, type GroupOrder, type Member, REFUSED, SHARED, sinkOf } from "./group-row.ts";
-import { obey } from "./member.ts";
+import {
+  type Group,
+  type GroupMember,
+  type GroupOrder,
+  REFUSED_COMPLETION_ID,
+  SHARED_COMPLETION_ID,
+  sinkOf,
+} from "./group-row.ts";
+import { applyGroupOrder } from "./member.ts";
 
 const encoder = new TextEncoder();
 
@@ -20,22 +27,22 @@ const encoder = new TextEncoder();
  * Returns the id of a new row for one run, in the group's partition. A batch also runs under that
  * id.
  */
-export function newRunId(turn: Turn, homeId: InvocationId): InvocationId {
-  const name = `run,${homeId},${turn.nowMs},${turn.state.nextSequence()}`;
-  return withUuid(homeId, sha256(encoder.encode(name)));
+export function newRunId(turn: Turn, groupId: InvocationId): InvocationId {
+  const name = `run,${groupId},${turn.nowMs},${turn.state.nextSequence()}`;
+  return withUuid(groupId, sha256(encoder.encode(name)));
 }
 
 /**
  * Returns the id of the row that holds a runner's followers once its singleton has queued the next
  * run.
  */
-export function earlierRunId(homeId: InvocationId, { id, ticket }: Member): InvocationId {
-  return withUuid(homeId, sha256(encoder.encode(`earlier,${homeId},${id},${ticket}`)));
+export function earlierRunId(groupId: InvocationId, { id, ticket }: GroupMember): InvocationId {
+  return withUuid(groupId, sha256(encoder.encode(`earlier,${groupId},${id},${ticket}`)));
 }
 
 /** Returns the id of the row that orders a group's source records. */
-export function orderRowId(homeId: InvocationId): InvocationId {
-  return withUuid(homeId, sha256(encoder.encode(`order,${homeId}`)));
+export function orderRowId(groupId: InvocationId): InvocationId {
+  return withUuid(groupId, sha256(encoder.encode(`order,${groupId}`)));
 }
 
 export function emptyGroup(service: string): Group {
@@ -48,17 +55,17 @@ export function emptyGroup(service: string): Group {
  */
 export function runNewest(
   turn: Turn,
-  homeId: InvocationId,
+  groupId: InvocationId,
   { service, waiting }: Pick<Group, "service" | "waiting">,
-  calls: readonly Member[],
+  calls: readonly GroupMember[],
 ): void {
   const runner = calls.at(-1);
   if (runner === undefined) {
-    turn.state.groups.delete(homeId);
+    turn.state.groups.delete(groupId);
     return;
   }
   const followers = calls.slice(0, -1);
-  turn.state.groups.put(homeId, {
+  turn.state.groups.put(groupId, {
     service,
     runner,
     followers,
@@ -68,19 +75,19 @@ export function runNewest(
   });
   const highest = Math.min(...calls.map(priorityOf));
   const priority = highest < priorityOf(runner) ? highest : undefined;
-  tell(turn, homeId, runner, { order: "run", priority });
+  sendGroupOrder(turn, groupId, runner, { order: "run", priority });
 }
 
 /**
  * Starts the next run of a singleton. A sequel at the front runs alone; otherwise one run serves
  * all waiting calls.
  */
-export function runNext(turn: Turn, homeId: InvocationId, { service, waiting }: Group): void {
+export function runNext(turn: Turn, groupId: InvocationId, { service, waiting }: Group): void {
   const count = waiting[0]?.isSequel === true ? 1 : waiting.length;
-  runNewest(turn, homeId, { service, waiting: waiting.slice(count) }, waiting.slice(0, count));
+  runNewest(turn, groupId, { service, waiting: waiting.slice(count) }, waiting.slice(0, count));
 }
 
-function priorityOf({ priority = PRIORITIES.usual }: Member): number {
+function priorityOf({ priority = PRIORITIES.usual }: GroupMember): number {
   return priority;
 }
 
@@ -88,14 +95,14 @@ function priorityOf({ priority = PRIORITIES.usual }: Member): number {
  * Sends an order to a member. In a group of one key, `run` is applied immediately, so that no later
  * call in this log record overtakes the member.
  */
-export function tell(
+export function sendGroupOrder(
   turn: Turn,
-  homeId: InvocationId,
-  { id: targetId, ticket, isOfKey, isRecord }: Member,
+  groupId: InvocationId,
+  { id: targetId, ticket, isOfKey, isRecord }: GroupMember,
   content: Pick<GroupOrder, "order" | "priority">,
 ): void {
-  const message = { kind: "group-order", targetId, ticket, homeId, ...content } as const;
-  if (isOfKey === true && content.order === "run") obey(turn, message);
+  const message = { kind: "group-order", targetId, ticket, homeId: groupId, ...content } as const;
+  if (isOfKey === true && content.order === "run") applyGroupOrder(turn, message);
   // One log record may let thousands of records join, each of which cancels the one before.
   else if (isRecord === true && content.order === "cancel" && hasWaitRule(turn.state))
     sendLater(turn, message);
@@ -103,21 +110,27 @@ export function tell(
 }
 
 /** Refuses a call that the group does not accept, which ends the call. */
-export function refuse(turn: Turn, member: Member, failure: Failure): void {
+export function refuseMember(turn: Turn, member: GroupMember, failure: Failure): void {
   const result = { kind: "failure", failure } as const;
-  answer(turn, sinkOf(member, REFUSED), { invocationId: member.id, target: undefined, result });
+  answer(turn, sinkOf(member, REFUSED_COMPLETION_ID), {
+    invocationId: member.id,
+    target: undefined,
+    result,
+  });
 }
 
 /**
  * Sends the runner's result to all followers. Many followers get it in pages, over several records.
  */
-export function share(
+export function shareResult(
   turn: Turn,
-  homeId: InvocationId,
+  groupId: InvocationId,
   { runner, followers }: Pick<Group, "runner" | "followers">,
   { result, hasRun }: { readonly result: InvocationResult; readonly hasRun: boolean },
 ): void {
   const runId = hasWaitRule(turn.state) ? runner?.id : undefined;
-  const sinks = followers.map((member) => sinkOf(member, hasRun ? SHARED : REFUSED, runId));
-  answerAll(turn, sinks, { invocationId: homeId, target: undefined, result });
+  const sinks = followers.map((member) =>
+    sinkOf(member, hasRun ? SHARED_COMPLETION_ID : REFUSED_COMPLETION_ID, runId),
+  );
+  answerAll(turn, sinks, { invocationId: groupId, target: undefined, result });
 }

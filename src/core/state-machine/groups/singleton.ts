@@ -2,8 +2,8 @@
 import { failureOf, GROUP_CALLS_MAX, type InvocationId } from "#core/model/index";
 import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import type { Turn } from "../turn.ts";
-import type { Group, Joining, Member } from "./group-row.ts";
-import { refuse, runNewest, tell } from "./runs.ts";
+import type { Group, GroupJoinRequest, GroupMember } from "./group-row.ts";
+import { refuseMember, runNewest, sendGroupOrder } from "./runs.ts";
 
 const GROUP_FULL = failureOf(
   429,
@@ -21,52 +21,55 @@ export function describeBusySingleton(runnerId: InvocationId): string {
   return `another call of this group is unfinished (stet.singleton): ${runnerId}`;
 }
 
-export function joinSingleton(turn: Turn, known: Group, message: Joining): void {
-  const { targetId: homeId } = message;
+export function joinSingleton(turn: Turn, known: Group, message: GroupJoinRequest): void {
+  const { targetId: groupId } = message;
   const { mode } = message.group;
-  const { runner, followers, waiting, toldAtMs = 0 } = known;
+  const { runner, followers, waiting, toldAtMs: orderedAtMs = 0 } = known;
   // The source record's sender found the group free, and can no longer receive a refusal.
   const isConfirmed =
     mode === "refuse" && message.member.isRecord === true && hasWaitRule(turn.state);
   const member = isConfirmed ? { ...message.member, isSequel: true } : withSequel(message, runner);
   if (runner === undefined) {
-    runNewest(turn, homeId, known, [member]);
+    runNewest(turn, groupId, known, [member]);
     return;
   }
   let group = known;
-  if (turn.nowMs >= toldAtMs + REPEAT_AFTER_MS) {
-    tell(turn, homeId, runner, { order: "run" });
+  if (turn.nowMs >= orderedAtMs + REPEAT_AFTER_MS) {
+    sendGroupOrder(turn, groupId, runner, { order: "run" });
     group = { ...group, toldAtMs: turn.nowMs };
   }
   if (mode === "refuse" && member.isSequel !== true) {
-    refuse(turn, member, failureOf(409, describeBusySingleton(runner.id)));
+    refuseMember(turn, member, failureOf(409, describeBusySingleton(runner.id)));
   } else if (mode === "replace") {
-    if (hasWaitRule(turn.state)) tell(turn, homeId, runner, { order: "replace" });
+    if (hasWaitRule(turn.state)) sendGroupOrder(turn, groupId, runner, { order: "replace" });
     // A second cancel signal would interrupt the runner's compensations.
-    else if (known.isReplaced !== true) tell(turn, homeId, runner, { order: "cancel" });
-    for (const replaced of waiting) tell(turn, homeId, replaced, { order: "cancel" });
+    else if (known.isReplaced !== true) sendGroupOrder(turn, groupId, runner, { order: "cancel" });
+    for (const replaced of waiting) sendGroupOrder(turn, groupId, replaced, { order: "cancel" });
     group = { ...group, waiting: [member], isReplaced: true };
   } else if (member.isSequel === true) {
-    if (waiting.length >= GROUP_CALLS_MAX) refuse(turn, member, GROUP_FULL);
+    if (waiting.length >= GROUP_CALLS_MAX) refuseMember(turn, member, GROUP_FULL);
     else group = { ...group, waiting: [...waiting, member] };
   } else if (mode === "next") {
     // Drop the oldest call, since the next run must have the newest input.
     const isFull = waiting.length >= GROUP_CALLS_MAX;
-    if (isFull) refuse(turn, waiting[0] as Member, GROUP_FULL);
+    if (isFull) refuseMember(turn, waiting[0] as GroupMember, GROUP_FULL);
     group = { ...group, waiting: [...waiting.slice(isFull ? 1 : 0), member] };
   } else if (followers.length >= GROUP_CALLS_MAX) {
-    refuse(turn, member, GROUP_FULL);
+    refuseMember(turn, member, GROUP_FULL);
   } else {
     group = { ...group, followers: [...followers, member] };
   }
-  if (group !== known) turn.state.groups.put(homeId, group);
+  if (group !== known) turn.state.groups.put(groupId, group);
 }
 
 /**
  * Marks a member as a sequel if its own singleton sent it. A runner that sends itself a call, such
  * as for the next page, must not have that call joined to its own run or refused.
  */
-function withSequel({ member, group }: Joining, runner: Member | undefined): Member {
+function withSequel(
+  { member, group }: GroupJoinRequest,
+  runner: GroupMember | undefined,
+): GroupMember {
   if (group.mode !== "join" && group.mode !== "refuse") return member;
   // A delayed call is a sequel only while its sender runs, or two chains of such calls would never
   // merge.

@@ -106,7 +106,7 @@ export interface CatalogueTables {
 }
 
 /** A step of catalogue maintenance that a leader proposes. */
-export type TendStep =
+export type CatalogueStep =
   /** The catalogue's services differ from the rules, for example after a resize. */
   | { readonly kind: "follow-rules" }
   | {

@@ -19,11 +19,11 @@ import type { PartitionState } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
 import {
   type CataloguedService,
+  type CatalogueStep,
   type ExpiryCallee,
   expiresAtMs,
-  type TendStep,
 } from "./catalogue.ts";
-import { afterChange, beforeChange, enqueue } from "./state-changes.ts";
+import { afterChange, beforeChange, enqueueForExpiry } from "./state-changes.ts";
 
 /** The most expiry handlers that one partition runs concurrently for one service. */
 export const EXPIRY_HANDLERS_MAX = 8;
@@ -45,7 +45,7 @@ export function runningHandlers(
  * Processes due entries of the expiry queue: expires each object, calls its expiry handler, or
  * queues it again. The leader's list may be stale, so each object is checked again here.
  */
-export function applyExpire(turn: Turn, step: TendStep & { readonly kind: "expire" }): void {
+export function applyExpire(turn: Turn, step: CatalogueStep & { readonly kind: "expire" }): void {
   const { catalogue, objects } = turn.state;
   const { service: name, due, callee } = step;
   const service = catalogue.services().get(name);
@@ -58,7 +58,7 @@ export function applyExpire(turn: Turn, step: TendStep & { readonly kind: "expir
     if (times?.queuedAtMs !== timeMs) continue;
     const againAt = (turnAtMs: number) => {
       const object = { name, service, instance, times };
-      enqueue(turn, object, { ...times, queuedAtMs: Math.max(0, turnAtMs - afterMs) });
+      enqueueForExpiry(turn, object, { ...times, queuedAtMs: Math.max(0, turnAtMs - afterMs) });
     };
     const idleAtMs = expiresAtMs(service, times) as number;
     if (idleAtMs > turn.nowMs) againAt(idleAtMs);

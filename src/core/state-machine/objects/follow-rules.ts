@@ -1,9 +1,9 @@
 /** Updates the catalogue after a change of the rules, and scans the objects that already exist. */
 import type { PartitionState } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
-import type { CataloguedService, ObjectRule, TendStep } from "./catalogue.ts";
+import type { CataloguedService, CatalogueStep, ObjectRule } from "./catalogue.ts";
 import { dropWaitingExpiry } from "./expiry.ts";
-import { enqueue, index } from "./state-changes.ts";
+import { enqueueForExpiry, indexObject } from "./state-changes.ts";
 
 type Followed = Pick<PartitionState, "rules" | "catalogue">;
 
@@ -11,7 +11,7 @@ type Followed = Pick<PartitionState, "rules" | "catalogue">;
  * Returns the rules that the catalogue has not applied yet, with an empty rule for each service
  * whose rule was removed.
  */
-export function findUnfollowed(state: Followed): readonly ObjectRule[] {
+export function findUnappliedRules(state: Followed): readonly ObjectRule[] {
   const services = state.catalogue.services();
   const rules = state.rules().filter((rule) => rule.kind === "objects");
   const named = new Set(rules.map(({ service }) => service));
@@ -35,7 +35,7 @@ function follows(service: CataloguedService | undefined, rule: ObjectRule): bool
 }
 
 export function followRules(turn: Turn): void {
-  for (const rule of findUnfollowed(turn.state)) {
+  for (const rule of findUnappliedRules(turn.state)) {
     const before = turn.state.catalogue.services().get(rule.service);
     if (before?.expiresAfterMs !== rule.expiresAfterMs || before?.handler !== rule.handler) {
       for (const id of before?.running ?? []) dropWaitingExpiry(turn, rule.service, id);
@@ -85,7 +85,10 @@ function follow({ state, nowMs }: Turn, rule: ObjectRule): CataloguedService | u
  * Catalogues one page of the scan. Objects that are created or changed meanwhile are catalogued
  * when they are written.
  */
-export function applyPass(turn: Turn, step: TendStep & { readonly kind: "pass" }): void {
+export function applyCataloguePass(
+  turn: Turn,
+  step: CatalogueStep & { readonly kind: "pass" },
+): void {
   const { catalogue, objects } = turn.state;
   const { service: name, number, instances, after } = step;
   const service = catalogue.services().get(name);
@@ -96,11 +99,14 @@ export function applyPass(turn: Turn, step: TendStep & { readonly kind: "pass" }
     objects.release(instance);
     if (!objects.hasState(instance)) continue;
     const object = { name, service, instance, times: objects.times(instance) };
-    if (service.epoch !== 0) index(turn, object, { hasState: true, isStale });
+    if (service.epoch !== 0) indexObject(turn, object, { hasState: true, isStale });
     if (!enqueues) continue;
     const { writtenAtMs = 0, queuedAtMs } = object.times ?? {};
     if (queuedAtMs !== undefined) catalogue.dequeue(name, { timeMs: queuedAtMs, instance });
-    enqueue(turn, object, { writtenAtMs, queuedAtMs: Math.max(writtenAtMs, service.sinceMs) });
+    enqueueForExpiry(turn, object, {
+      writtenAtMs,
+      queuedAtMs: Math.max(writtenAtMs, service.sinceMs),
+    });
   }
   if (after !== undefined) {
     catalogue.putService(name, { ...service, pass: { ...service.pass, after } });

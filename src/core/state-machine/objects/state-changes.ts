@@ -4,7 +4,7 @@ import type { Turn } from "../turn.ts";
 import type { CataloguedService, IndexedValues, ObjectTimes } from "./catalogue.ts";
 
 /** An object of a catalogued service. */
-export interface TendedObject {
+export interface CataloguedObject {
   readonly name: string;
   readonly service: CataloguedService;
   readonly instance: string;
@@ -15,7 +15,11 @@ export interface TendedObject {
 /**
  * Call this before changing an object's state. If it returns an object, pass that to `afterChange`.
  */
-export function beforeChange(turn: Turn, name: string, instance: string): TendedObject | undefined {
+export function beforeChange(
+  turn: Turn,
+  name: string,
+  instance: string,
+): CataloguedObject | undefined {
   const { catalogue, objects } = turn.state;
   const service = catalogue.services().get(name);
   if (service === undefined) return undefined;
@@ -29,12 +33,12 @@ export function beforeChange(turn: Turn, name: string, instance: string): Tended
  *
  * @param changed the name whose value was set or cleared; undefined if any may have changed
  */
-export function afterChange(turn: Turn, object: TendedObject, changed?: string): void {
+export function afterChange(turn: Turn, object: CataloguedObject, changed?: string): void {
   const { name, service, instance, times } = object;
   const { catalogue, objects } = turn.state;
   const hasState = objects.hasState(instance);
   if (service.epoch !== 0) {
-    index(turn, object, { hasState, isStale: (state) => state === (changed ?? state) });
+    indexObject(turn, object, { hasState, isStale: (state) => state === (changed ?? state) });
   }
   if (service.expiresAfterMs === undefined) return;
   if (!hasState) {
@@ -44,18 +48,22 @@ export function afterChange(turn: Turn, object: TendedObject, changed?: string):
   }
   // A leader whose clock is behind must not make the object look older.
   const writtenAtMs = Math.max(turn.nowMs, times?.writtenAtMs ?? 0);
-  if (times === undefined) enqueue(turn, object, { writtenAtMs, queuedAtMs: writtenAtMs });
+  if (times === undefined) enqueueForExpiry(turn, object, { writtenAtMs, queuedAtMs: writtenAtMs });
   else objects.setTimes(instance, { writtenAtMs, queuedAtMs: times.queuedAtMs });
 }
 
 /** Adds an object to the expiry queue. The caller must have removed its previous entry. */
-export function enqueue(turn: Turn, { name, instance }: TendedObject, times: ObjectTimes): void {
+export function enqueueForExpiry(
+  turn: Turn,
+  { name, instance }: CataloguedObject,
+  times: ObjectTimes,
+): void {
   turn.state.objects.setTimes(instance, times);
   turn.state.catalogue.enqueue(name, { timeMs: times.queuedAtMs, instance });
   turn.effects.push({ kind: "objects-due", service: name, timeMs: times.queuedAtMs });
 }
 
-interface Reading {
+interface IndexOptions {
   readonly hasState: boolean;
   /** Returns whether the state value with this name may differ from the indexed value. */
   isStale(name: string): boolean;
@@ -64,7 +72,11 @@ interface Reading {
 /**
  * Reads the fields that are stale or new, and updates the index entries of those that have changed.
  */
-export function index(turn: Turn, object: TendedObject, { hasState, isStale }: Reading): void {
+export function indexObject(
+  turn: Turn,
+  object: CataloguedObject,
+  { hasState, isStale }: IndexOptions,
+): void {
   const { catalogue, objects } = turn.state;
   const { service, instance } = object;
   const before = catalogue.values(service.epoch, instance);

@@ -10,9 +10,9 @@ import {
 import { endWriter, writerEnded } from "./drafts.ts";
 import {
   appendChunk,
-  change,
+  changeHead,
   closed,
-  findFullness,
+  findExceededBound,
   refusal,
   type StreamEdit,
   success,
@@ -28,7 +28,7 @@ export function append(edit: StreamEdit, write: Append, bounds: StreamBounds): S
   if (write.draft !== draft?.id) return writerEnded(head);
   const known: AppendOrder = draft ?? head;
   const last = producer && known.producers.find(({ id }) => id === producer.id);
-  const late = producer && last && answerLate(head, producer, last);
+  const late = producer && last && outcomeOfLateAppend(head, producer, last);
   if (late !== undefined) return late;
   if (head.isClosed) {
     const isRepeated = messages === undefined && producer === undefined;
@@ -37,7 +37,7 @@ export function append(edit: StreamEdit, write: Append, bounds: StreamBounds): S
   const problem =
     findConflict(head, known, write) ??
     (producer && findProducerProblem(head, { producer, last, known }, bounds)) ??
-    (messages && findFullness(head, messages, bounds));
+    (messages && findExceededBound(head, messages, bounds));
   if (problem !== undefined) return problem;
 
   if (messages !== undefined) appendChunk(edit, { ...messages, isDraft: draft && true });
@@ -47,13 +47,13 @@ export function append(edit: StreamEdit, write: Append, bounds: StreamBounds): S
       ? known.producers
       : [...known.producers.filter((each) => each !== last), producer];
   if (draft === undefined || head.writer === undefined) {
-    change(edit, { order, producers, retentionMs: bounds.retentionMs });
+    changeHead(edit, { order, producers, retentionMs: bounds.retentionMs });
     if (closes) closeStream(edit);
   } else {
     const from = draft.from ?? (messages && head.end);
     const count = draft.count + (messages?.count ?? 0);
     const written = { id: draft.id, from, count, order, producers };
-    change(edit, { writer: { ...head.writer, draft: written } });
+    changeHead(edit, { writer: { ...head.writer, draft: written } });
   }
   return { ...success(edit.head, true), sequence: producer?.sequence };
 }
@@ -62,14 +62,14 @@ export function append(edit: StreamEdit, write: Append, bounds: StreamBounds): S
 export function closeStream(edit: StreamEdit): void {
   if (edit.head.isClosed) return;
   endWriter(edit);
-  change(edit, { isClosed: true, owner: undefined, touchedAtMs: edit.turn.nowMs });
+  changeHead(edit, { isClosed: true, owner: undefined, touchedAtMs: edit.turn.nowMs });
 }
 
 /**
  * Returns the outcome for a duplicate append, or for a producer that a later epoch has fenced.
  * Returns undefined for a new append.
  */
-function answerLate(
+function outcomeOfLateAppend(
   head: StreamHead,
   { epoch, sequence }: StreamProducer,
   last: StreamProducer,
@@ -88,13 +88,13 @@ function findConflict(
   { messages, contentType, order }: Append,
 ): StreamRefusal | undefined {
   if (messages !== undefined && mediaTypeOf(contentType) !== mediaTypeOf(head.contentType)) {
-    return otherType(head);
+    return contentTypeConflict(head);
   }
   if (order === undefined || known.order === undefined || order > known.order) return undefined;
   return refusal("STREAM_CONFLICT", head, "has an append with the same or a later Stream-Seq");
 }
 
-export function otherType(head: StreamHead): StreamRefusal {
+export function contentTypeConflict(head: StreamHead): StreamRefusal {
   return refusal("STREAM_CONFLICT", head, `has the content type ${mediaTypeOf(head.contentType)}`);
 }
 

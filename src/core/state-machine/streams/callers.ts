@@ -1,15 +1,15 @@
 /** Applies a handler's stream calls in the calling invocation's partition. */
 import {
+  type AttachedStream,
   failureOf,
   type InvocationId,
   type InvocationMetadata,
   type InvocationResult,
   NOTIFICATION_TYPES,
   type StreamRequest,
-  type StreamTie,
   streamIdOf,
 } from "#core/model/index";
-import type { Issuer, JournalCommandOf } from "../entries/issuer.ts";
+import type { CommandIssuer, JournalCommandOf } from "../entries/issuer.ts";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 
@@ -17,12 +17,12 @@ import type { Turn } from "../turn.ts";
  * The most streams attached to one invocation: its open writers, plus the streams that close with
  * it.
  */
-const TIES_MAX = 1_000;
+const ATTACHED_STREAMS_MAX = 1_000;
 
 /** Applies a call of `stet.streams` or `stet.links`. */
 export function applyBuiltIn(
   turn: Turn,
-  issuer: Issuer,
+  issuer: CommandIssuer,
   { request, calleeId, invocationIdCompletionId, completionId }: JournalCommandOf<"built-in">,
 ): void {
   const { id, draft, status } = issuer;
@@ -38,7 +38,7 @@ export function applyBuiltIn(
   }
   const metadata = callStream(turn, { id, metadata: status.metadata }, { request, completionId });
   if (metadata === undefined) {
-    const bound = `An invocation can have ${TIES_MAX} open writers and streams that close with it`;
+    const bound = `An invocation can have ${ATTACHED_STREAMS_MAX} open writers and streams that close with it`;
     if (completionId === undefined) {
       turn.effects.push({ kind: "stream-send-refused", senderId: id, message: bound });
     }
@@ -55,7 +55,7 @@ interface Calling {
  * Reopens the writers in the journal prefix of a restart. If a stream refuses, the handler's later
  * commit fails.
  */
-export function openAgain(
+export function reopenWriters(
   turn: Turn,
   { id, metadata }: Calling,
   writers: readonly StreamRequest[],
@@ -81,28 +81,32 @@ function callStream(
 ): InvocationMetadata | undefined {
   const targetId = streamIdOf(call.request.address);
   const { streams: before = [], incarnation } = metadata;
-  const ties = tiesAfter(before, targetId, call.request);
-  if (ties.length > TIES_MAX) return undefined;
+  const attached = attachedStreamsAfter(before, targetId, call.request);
+  if (attached.length > ATTACHED_STREAMS_MAX) return undefined;
   send(turn, { kind: "call-stream", targetId, caller: { invocationId: id, incarnation }, ...call });
-  return ties === before ? metadata : { ...metadata, streams: ties.length > 0 ? ties : undefined };
+  return attached === before
+    ? metadata
+    : { ...metadata, streams: attached.length > 0 ? attached : undefined };
 }
 
 /**
  * Returns the caller's attached streams after a request. An extra entry is harmless, since that
  * stream ignores the end of the invocation.
  */
-function tiesAfter(
-  ties: readonly StreamTie[],
+function attachedStreamsAfter(
+  attached: readonly AttachedStream[],
   id: InvocationId,
   { action }: StreamRequest,
-): readonly StreamTie[] {
+): readonly AttachedStream[] {
   const without = (isOwner?: boolean) =>
-    ties.filter((tie) => tie.id !== id || (isOwner !== undefined && tie.isOwner !== isOwner));
+    attached.filter(
+      (stream) => stream.id !== id || (isOwner !== undefined && stream.isOwner !== isOwner),
+    );
   switch (action.kind) {
     case "open":
       return [...without(false), { id, isOwner: false }];
     case "configure":
-      return action.closesWithCaller ? [...without(true), { id, isOwner: true }] : ties;
+      return action.closesWithCaller ? [...without(true), { id, isOwner: true }] : attached;
     case "commit":
     case "abandon":
       return without(false);
@@ -110,14 +114,14 @@ function tiesAfter(
     case "delete":
       return without();
     default:
-      return ties;
+      return attached;
   }
 }
 
 /** Notifies an invocation's attached streams that it has ended. */
 export function leaveStreams(turn: Turn, { id, metadata }: Calling): void {
   const caller = { invocationId: id, incarnation: metadata.incarnation };
-  for (const targetId of new Set(metadata.streams?.map((tie) => tie.id))) {
+  for (const targetId of new Set(metadata.streams?.map((stream) => stream.id))) {
     send(turn, { kind: "leave-stream", targetId, caller });
   }
 }

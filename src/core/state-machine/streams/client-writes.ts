@@ -10,13 +10,13 @@ import {
 import type { CommandOf } from "../command.ts";
 import { reply } from "../messages.ts";
 import type { Turn } from "../turn.ts";
-import { append, closeStream, otherType } from "./append.ts";
+import { append, closeStream, contentTypeConflict } from "./append.ts";
 import { beginDraft } from "./drafts.ts";
 import { findStream, finishEdit, removeStream } from "./lifetime.ts";
 import {
   appendChunk,
-  change,
-  findFullness,
+  changeHead,
+  findExceededBound,
   newHead,
   notFound,
   refusal,
@@ -78,7 +78,7 @@ function applyToStream(edit: StreamEdit, write: StreamWrite, bounds: StreamBound
     case "create":
       return compareSettings(edit.head, write);
     case "touch":
-      change(edit, { touchedAtMs: edit.turn.nowMs });
+      changeHead(edit, { touchedAtMs: edit.turn.nowMs });
       return success(edit.head, false);
     default:
       return success(edit.head, false);
@@ -92,9 +92,9 @@ function create(turn: Turn, { id, address, write }: AddressedWrite, bounds: Stre
   const edit: StreamEdit = { turn, id, head };
   if (settings !== undefined) {
     const { messages, ttlMs, expiresAtMs, closes } = settings;
-    const problem = messages && findFullness(head, messages, bounds);
+    const problem = messages && findExceededBound(head, messages, bounds);
     if (problem !== undefined) return problem;
-    change(edit, { ttlMs, expiresAtMs });
+    changeHead(edit, { ttlMs, expiresAtMs });
     if (messages !== undefined) appendChunk(edit, messages);
     if (closes) closeStream(edit);
   }
@@ -103,7 +103,8 @@ function create(turn: Turn, { id, address, write }: AddressedWrite, bounds: Stre
 }
 
 function compareSettings(head: StreamHead, write: Create): StreamOutcome {
-  if (mediaTypeOf(write.contentType) !== mediaTypeOf(head.contentType)) return otherType(head);
+  if (mediaTypeOf(write.contentType) !== mediaTypeOf(head.contentType))
+    return contentTypeConflict(head);
   if (write.ttlMs !== head.ttlMs || write.expiresAtMs !== head.expiresAtMs) {
     return refusal("STREAM_CONFLICT", head, "exists with another expiry");
   }

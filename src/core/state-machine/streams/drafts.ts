@@ -9,7 +9,7 @@
 import type { StreamCall, StreamOutcome, StreamRefusal, StreamWrite } from "#core/model/index";
 import {
   appendChunk,
-  change,
+  changeHead,
   closed,
   nextHash,
   refusal,
@@ -47,7 +47,7 @@ export function openWriter(
   const problem = findTooManyDiscarded(head);
   if (problem !== undefined) return problem;
   const writer = { id, caller, reset, keeps, openedAt: head.end.position, draft: undefined };
-  change(edit, { writer, touchedAtMs: edit.turn.nowMs });
+  changeHead(edit, { writer, touchedAtMs: edit.turn.nowMs });
   return success(head, true);
 }
 
@@ -63,7 +63,7 @@ export function beginDraft(
   const id = `${nextHash(Number(writer.draft?.id ?? pastDrafts.at(-1)?.id ?? 0), edit.turn)}`;
   endDraft(edit, false);
   const draft = { id, from: undefined, count: 0, producers: [], order: undefined };
-  change(edit, { writer: { ...writer, draft } });
+  changeHead(edit, { writer: { ...writer, draft } });
   return { ...success(edit.head, true), draft: id };
 }
 
@@ -113,7 +113,7 @@ export function commitDraft(
 export function endWriter(edit: StreamEdit, keepsDraft = edit.head.writer?.keeps): void {
   if (keepsDraft === undefined) return;
   endDraft(edit, keepsDraft);
-  change(edit, { writer: undefined, touchedAtMs: edit.turn.nowMs });
+  changeHead(edit, { writer: undefined, touchedAtMs: edit.turn.nowMs });
 }
 
 function endDraft(edit: StreamEdit, isKept: boolean): void {
@@ -121,7 +121,7 @@ function endDraft(edit: StreamEdit, isKept: boolean): void {
   if (writer?.draft === undefined) return;
   const { id, from = end, count } = writer.draft;
   const past = { id, from: from.position, to: end.position, count, isKept };
-  change(edit, { pastDrafts: [...pastDrafts.slice(1 - PAST_DRAFTS_MAX), past] });
+  changeHead(edit, { pastDrafts: [...pastDrafts.slice(1 - PAST_DRAFTS_MAX), past] });
   if (!isKept) discard(edit, writer.draft, writer.reset);
 }
 
@@ -141,7 +141,7 @@ function discard(edit: StreamEdit, { from, count }: OpenDraft, reset: Uint8Array
     last?.to.position === from.position
       ? [...discarded.slice(0, -1), { from: last.from, to }]
       : [...discarded, { from: from.position, to }];
-  change(edit, { discarded: ranges });
+  changeHead(edit, { discarded: ranges });
   for (const chunk of others) if (chunk.isDraft !== true) appendChunk(edit, chunk);
 }
 
@@ -150,7 +150,7 @@ function appendAgain(edit: StreamEdit, draft: PastDraft): void {
     if (chunk.isDraft === true) appendChunk(edit, chunk);
   }
   const others = edit.head.pastDrafts.filter(({ id }) => id !== draft.id);
-  change(edit, { pastDrafts: [...others, { ...draft, isKept: true }] });
+  changeHead(edit, { pastDrafts: [...others, { ...draft, isKept: true }] });
 }
 
 function chunksBetween({ turn, id }: StreamEdit, from: number, to: number): readonly StreamChunk[] {

@@ -11,12 +11,12 @@ import {
   type StreamRequest,
 } from "#core/model/index";
 import type { Turn } from "../turn.ts";
-import { append, closeStream, otherType } from "./append.ts";
+import { append, closeStream, contentTypeConflict } from "./append.ts";
 import { commitDraft, endWriter, openWriter } from "./drafts.ts";
 import { findStream, finishEdit, removeStream } from "./lifetime.ts";
-import { change, newHead, notFound, refusal, type StreamEdit, success } from "./stream-edit.ts";
+import { changeHead, newHead, notFound, refusal, type StreamEdit, success } from "./stream-edit.ts";
 import { isSameCaller, type StreamCaller } from "./stream-rows.ts";
-import { answer, failedWith, read } from "./waiting-reads.ts";
+import { failedWith, readForHandler, respondToCaller } from "./waiting-reads.ts";
 
 /** The outbox messages to the stream `targetId`. */
 export type StreamMessage =
@@ -69,7 +69,7 @@ export function applyStreamMessage(turn: Turn, message: StreamMessage): void {
 function conclude(turn: Turn, call: Call, result: InvocationResult | undefined): void {
   const { caller, completionId } = call;
   if (result === undefined) return;
-  if (completionId !== undefined) answer(turn, { ...caller, completionId }, result);
+  if (completionId !== undefined) respondToCaller(turn, { ...caller, completionId }, result);
   else if (result.kind === "failure") {
     const { message } = result.failure;
     turn.effects.push({ kind: "stream-send-refused", senderId: caller.invocationId, message });
@@ -93,12 +93,13 @@ function applyCall(
   const settings = { contentType: JSON_STREAM_TYPE, retentionMs: bounds.retentionMs };
   const edit = found ?? { turn, id, head: newHead(turn, address, settings) };
   const needsJson = action.kind === "read" || action.kind === "open";
-  if (needsJson && !isJsonStream(edit.head.contentType)) return failedWith(otherType(edit.head));
+  if (needsJson && !isJsonStream(edit.head.contentType))
+    return failedWith(contentTypeConflict(edit.head));
 
   let result: InvocationResult | undefined;
   if (action.kind !== "read") result = resultOf(act(edit, { action, caller, bounds }), request);
   else if (completionId !== undefined)
-    result = read(edit, { ...caller, completionId }, action.from);
+    result = readForHandler(edit, { ...caller, completionId }, action.from);
   finishEdit(edit);
   return result;
 }
@@ -149,10 +150,10 @@ function configure(
     const rest = `already closes with the invocation ${head.owner.invocationId}`;
     return refusal("STREAM_CONFLICT", head, rest);
   }
-  if (closesWithCaller && !head.isClosed) change(edit, { owner: caller });
-  if (ttlMs !== undefined || expiresAtMs !== undefined) change(edit, { ttlMs, expiresAtMs });
-  if (keptBytes !== undefined) change(edit, { keptBytes });
-  change(edit, { touchedAtMs: edit.turn.nowMs });
+  if (closesWithCaller && !head.isClosed) changeHead(edit, { owner: caller });
+  if (ttlMs !== undefined || expiresAtMs !== undefined) changeHead(edit, { ttlMs, expiresAtMs });
+  if (keptBytes !== undefined) changeHead(edit, { keptBytes });
+  changeHead(edit, { touchedAtMs: edit.turn.nowMs });
   return success(edit.head, true);
 }
 

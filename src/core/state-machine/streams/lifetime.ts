@@ -2,9 +2,9 @@
 import type { InvocationId } from "#core/model/index";
 import type { Timer } from "../command.ts";
 import type { Turn } from "../turn.ts";
-import { change, notFound, removeTimer, type StreamEdit, storeStream } from "./stream-edit.ts";
+import { changeHead, notFound, removeTimer, type StreamEdit, storeStream } from "./stream-edit.ts";
 import { expiryOf, isExpired } from "./stream-rows.ts";
-import { answer, failedWith, releaseWaiting, wakeWaiting } from "./waiting-reads.ts";
+import { endOldWaits, failedWith, respondToCaller, wakeWaiting } from "./waiting-reads.ts";
 
 /**
  * Loads a stream for editing. If it has expired before its timer fired, removes it and returns
@@ -29,7 +29,7 @@ export function finishEdit(edit: StreamEdit): void {
 
 export function removeStream(edit: StreamEdit): void {
   const { turn, id, head } = edit;
-  for (const each of head.waiting) answer(turn, each, failedWith(notFound(head)));
+  for (const each of head.waiting) respondToCaller(turn, each, failedWith(notFound(head)));
   removeTimer(edit);
   turn.state.streams.removeChunks(id, head.start.position, head.end.position);
   turn.state.streams.putHead(id, undefined);
@@ -44,9 +44,9 @@ export function fireStreamTimer(turn: Turn, timer: Timer & { readonly kind: "str
   if (edit?.head.timerMs !== timer.timeMs) return;
   if (expiryOf(edit.head) <= turn.nowMs) {
     // Invocations keep the stream alive beyond its retention.
-    releaseWaiting(edit, turn.nowMs);
-    change(edit, { touchedAtMs: turn.nowMs });
+    endOldWaits(edit, turn.nowMs);
+    changeHead(edit, { touchedAtMs: turn.nowMs });
   }
-  change(edit, { timerMs: 0 });
+  changeHead(edit, { timerMs: 0 });
   storeStream(edit);
 }

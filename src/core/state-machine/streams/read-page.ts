@@ -42,13 +42,13 @@ export function readPage(
   if (position < head.start.position) {
     return refusal("STREAM_OFFSET_GONE", head, "has been trimmed beyond this offset");
   }
-  if (position > head.end.position) return ofOtherHistory(head);
+  if (position > head.end.position) return unknownOffsetRefusal(head);
   const skip = (at: StreamOffset) => (view === "committed" ? skipDiscarded(head, at) : at);
   let next = skip(from);
   const to = Math.min(limit.position, next.position + appendsMax);
   const fetched = next.position < to ? fetch({ from: next.position, to, bytesMax }) : [];
   const first = next === from ? fetched[0] : undefined;
-  if (hash !== (first?.before ?? hashAt(head, position, fetch))) return ofOtherHistory(head);
+  if (hash !== (first?.before ?? hashAt(head, position, fetch))) return unknownOffsetRefusal(head);
 
   const chunks: StreamChunk[] = [];
   const base = next.position;
@@ -78,7 +78,7 @@ function skipDiscarded({ discarded }: StreamHead, at: StreamOffset): StreamOffse
   return range !== undefined && range.from <= at.position ? range.to : at;
 }
 
-export function ofOtherHistory(head: StreamHead): StreamRefusal {
+export function unknownOffsetRefusal(head: StreamHead): StreamRefusal {
   const cause = "it was created again, or restored to an earlier time";
   return refusal("STREAM_OFFSET_GONE", head, `never had this offset: ${cause}`);
 }

@@ -11,7 +11,7 @@ import {
   type StreamSuccess,
 } from "#core/model/index";
 import type { Turn } from "../turn.ts";
-import { expiryOf, type StreamChunk, type StreamHead, type StreamPlace } from "./stream-rows.ts";
+import { expiryOf, type StreamChunk, type StreamHead, type StreamPosition } from "./stream-rows.ts";
 
 export interface StreamEdit {
   readonly turn: Turn;
@@ -21,8 +21,8 @@ export interface StreamEdit {
 }
 
 /** Trim points per `keptBytes`. A trimmed stream keeps about 1/16 more than it has to. */
-const CUTS_PER_SIZE = 16;
-const FIRST_PLACE: StreamPlace = { ...FIRST_OFFSET, bytes: 0, count: 0 };
+const TRIM_POINTS_PER_SIZE = 16;
+const FIRST_POSITION: StreamPosition = { ...FIRST_OFFSET, bytes: 0, count: 0 };
 
 export function newHead(
   { logIndex, nowMs }: Turn,
@@ -42,8 +42,8 @@ export function newHead(
     touchedAtMs: nowMs,
     retentionMs,
     timerMs: 0,
-    start: FIRST_PLACE,
-    end: FIRST_PLACE,
+    start: FIRST_POSITION,
+    end: FIRST_POSITION,
     isClosed: false,
     keptBytes: undefined,
     cuts: [],
@@ -55,7 +55,7 @@ export function newHead(
   };
 }
 
-export function change(edit: StreamEdit, changes: Partial<StreamHead>): void {
+export function changeHead(edit: StreamEdit, changes: Partial<StreamHead>): void {
   edit.head = { ...edit.head, ...changes };
 }
 
@@ -77,8 +77,8 @@ export function appendChunk(
     count: count + chunk.count,
   };
   const sinceCut = end.bytes - (head.cuts.at(-1) ?? head.start).bytes;
-  const isCut = head.keptBytes !== undefined && sinceCut * CUTS_PER_SIZE >= head.keptBytes;
-  const cuts = isCut ? [...head.cuts.slice(-4 * CUTS_PER_SIZE), end] : head.cuts;
+  const isCut = head.keptBytes !== undefined && sinceCut * TRIM_POINTS_PER_SIZE >= head.keptBytes;
+  const cuts = isCut ? [...head.cuts.slice(-4 * TRIM_POINTS_PER_SIZE), end] : head.cuts;
   edit.head = { ...head, end, cuts, touchedAtMs: turn.nowMs };
 }
 
@@ -106,7 +106,7 @@ export const DRAFT_APPENDS_MAX = 200_000;
 export const DRAFT_BYTES_MAX = 32 * 1024 * 1024;
 
 /** Returns a refusal if an append would exceed the bounds of the stream or of its open draft. */
-export function findFullness(
+export function findExceededBound(
   head: StreamHead,
   { data }: StreamMessages,
   bounds: StreamBounds,
@@ -135,7 +135,7 @@ export function storeStream(edit: StreamEdit): void {
     const timer = { kind: "stream", timeMs: Math.max(1, timeMs), streamId: id } as const;
     turn.state.timers.add(timer);
     turn.effects.push({ kind: "set-timer", timer });
-    change(edit, { timerMs: timer.timeMs });
+    changeHead(edit, { timerMs: timer.timeMs });
   }
   turn.state.streams.putHead(id, edit.head);
 }
@@ -147,11 +147,13 @@ export function removeTimer({ turn, id, head: { timerMs } }: StreamEdit): void {
 function trimFront(edit: StreamEdit): void {
   const { keptBytes, cuts, end, writer, discarded } = edit.head;
   if (keptBytes === undefined) return;
-  const floor = writer?.openedAt ?? end.position;
-  const start = cuts.findLast((cut) => end.bytes - cut.bytes >= keptBytes && cut.position <= floor);
+  const positionMax = writer?.openedAt ?? end.position;
+  const start = cuts.findLast(
+    (cut) => end.bytes - cut.bytes >= keptBytes && cut.position <= positionMax,
+  );
   if (start === undefined) return;
   edit.turn.state.streams.removeChunks(edit.id, edit.head.start.position, start.position);
-  change(edit, {
+  changeHead(edit, {
     start,
     cuts: cuts.filter(({ position }) => position > start.position),
     discarded: discarded.filter(({ to }) => to.position > start.position),

@@ -10,7 +10,7 @@ import type {
 } from "#core/model/index";
 
 /** An offset, with the total bytes and messages of all appends before it. */
-export interface StreamPlace extends StreamOffset {
+export interface StreamPosition extends StreamOffset {
   readonly bytes: number;
   readonly count: number;
 }
@@ -49,7 +49,7 @@ export interface AppendOrder {
 export interface OpenDraft extends AppendOrder {
   readonly id: string;
   /** The position before the draft's first message, or undefined while it has no message. */
-  readonly from: StreamPlace | undefined;
+  readonly from: StreamPosition | undefined;
   /**
    * The number of the draft's own messages. Appends from elsewhere may be interleaved with them.
    */
@@ -108,13 +108,13 @@ export interface StreamHead extends StreamAddress, StreamExpiry, AppendOrder {
   readonly retentionMs: number;
   /** The time of the stream's timer, which is never after its expiry. */
   readonly timerMs: number;
-  readonly start: StreamPlace;
-  readonly end: StreamPlace;
+  readonly start: StreamPosition;
+  readonly end: StreamPosition;
   readonly isClosed: boolean;
   /** Older messages are trimmed once the newer ones have this many bytes. */
   readonly keptBytes: number | undefined;
   /** The positions to which the front of the stream can be trimmed, in ascending order. */
-  readonly cuts: readonly StreamPlace[];
+  readonly cuts: readonly StreamPosition[];
   /** The invocation whose end closes the stream. */
   readonly owner: StreamCaller | undefined;
   readonly writer: StreamWriter | undefined;

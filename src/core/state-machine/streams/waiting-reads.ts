@@ -15,7 +15,7 @@ import {
 import { send, sendLater } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import { type ChunkPage, readPage } from "./read-page.ts";
-import { change, refusal, type StreamEdit } from "./stream-edit.ts";
+import { changeHead, refusal, type StreamEdit } from "./stream-edit.ts";
 import { needsTouch, type StreamCaller, type WaitingRead } from "./stream-rows.ts";
 
 /**
@@ -35,26 +35,26 @@ const encoder = new TextEncoder();
 const [PAGE_START, COMMA] = [encoder.encode('{"messages":['), encoder.encode(",")];
 
 /** A handler's call that awaits a response. */
-export type Asker = StreamCaller & { readonly completionId: number };
+export type AwaitingCaller = StreamCaller & { readonly completionId: number };
 
 /** Returns the next page for a handler, or undefined if the handler has to wait for messages. */
-export function read(
+export function readForHandler(
   edit: StreamEdit,
-  asker: Asker,
+  caller: AwaitingCaller,
   from: StreamOffset | undefined,
 ): InvocationResult | undefined {
   const { nowMs } = edit.turn;
   const page = pageAfter(edit, from ?? "start");
   if (page.kind === "refused") return failedWith(page);
-  if (needsTouch(edit.head, nowMs)) change(edit, { touchedAtMs: nowMs });
+  if (needsTouch(edit.head, nowMs)) changeHead(edit, { touchedAtMs: nowMs });
   if (page.chunks.length > 0 || page.isAtEnd) return resultOf(page);
-  if (edit.head.waiting.length >= WAITING_MAX) releaseWaiting(edit, nowMs - WAIT_MS_MIN);
+  if (edit.head.waiting.length >= WAITING_MAX) endOldWaits(edit, nowMs - WAIT_MS_MIN);
   const { head } = edit;
   if (head.waiting.length >= WAITING_MAX) {
     const rest = `can have at most ${WAITING_MAX} handlers that wait for it`;
     return failedWith(refusal("TOO_MANY_REQUESTS", head, rest));
   }
-  change(edit, { waiting: [...head.waiting, { ...asker, from: page.next, sinceMs: nowMs }] });
+  changeHead(edit, { waiting: [...head.waiting, { ...caller, from: page.next, sinceMs: nowMs }] });
   return undefined;
 }
 
@@ -74,10 +74,10 @@ export function wakeWaiting(edit: StreamEdit): void {
     }
     const result = page.kind === "page" ? resultOf(page) : failedWith(page);
     if (result.kind === "success") bytes += result.value.length;
-    answer(turn, each, result);
+    respondToCaller(turn, each, result);
     return [];
   });
-  change(edit, { waiting });
+  changeHead(edit, { waiting });
   if (bytes > ANSWERED_BYTES_MAX) sendLater(turn, { kind: "wake-stream", targetId: id });
 }
 
@@ -86,12 +86,12 @@ export function wakeWaiting(edit: StreamEdit): void {
  * notified when a waiting invocation ends, so this clears such reads. Invocations that still run
  * read again.
  */
-export function releaseWaiting(edit: StreamEdit, sinceMs: number): void {
+export function endOldWaits(edit: StreamEdit, sinceMs: number): void {
   const isOld = (each: WaitingRead) => each.sinceMs <= sinceMs;
   for (const each of edit.head.waiting.filter(isOld)) {
-    answer(edit.turn, each, resultOf({ chunks: [], next: each.from, isAtEnd: false }));
+    respondToCaller(edit.turn, each, resultOf({ chunks: [], next: each.from, isAtEnd: false }));
   }
-  change(edit, { waiting: edit.head.waiting.filter((each) => !isOld(each)) });
+  changeHead(edit, { waiting: edit.head.waiting.filter((each) => !isOld(each)) });
 }
 
 function pageAfter({ turn, id, head }: StreamEdit, from: StreamOffset | "start") {
@@ -115,8 +115,12 @@ export function failedWith({ code, message }: StreamRefusal): InvocationResult {
   return { kind: "failure", failure: failureOf(ERRORS[code].status, message) };
 }
 
-export function answer(turn: Turn, asker: Asker, result: InvocationResult): void {
-  const { invocationId: targetId, completionId, incarnation } = asker;
+export function respondToCaller(
+  turn: Turn,
+  caller: AwaitingCaller,
+  result: InvocationResult,
+): void {
+  const { invocationId: targetId, completionId, incarnation } = caller;
   const notificationType = NOTIFICATION_TYPES.call;
   send(turn, { kind: "complete", targetId, completionId, notificationType, result, incarnation });
 }

@@ -1,4 +1,4 @@
-import { traitsOf } from "#core/journal/index";
+import { traitsOfCommand } from "#core/journal/index";
 import { canWriteState, type InvocationTarget } from "#core/model/index";
 
 /**
@@ -8,7 +8,7 @@ export function findFailedPrecondition(
   type: number,
   { serviceType, handlerType }: InvocationTarget,
 ): string | undefined {
-  const needs = traitsOf(type)?.needs;
+  const needs = traitsOfCommand(type)?.needs;
   if (needs === undefined) return undefined;
   if (needs === "promises") {
     if (serviceType === "workflow") return undefined;

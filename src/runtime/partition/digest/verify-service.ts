@@ -1,6 +1,6 @@
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { NodeCalls } from "#cluster";
-import type { Verified, VerifiedPartition } from "#core/api-types/operators";
+import type { VerifiedPartition, VerifyPartitionsReply } from "#core/api-types/operators";
 import type { DigestVerdict } from "./compare-digests.ts";
 
 export interface VerifyOptions {
@@ -32,6 +32,6 @@ export function registerVerify({ calls, ledPartitions, check }: VerifyOptions): 
       const verdict = await check(partitionId);
       if (verdict !== undefined) partitions.push({ partitionId, ...verdict });
     }
-    return encodeJson({ partitions } satisfies Verified);
+    return encodeJson({ partitions } satisfies VerifyPartitionsReply);
   });
 }

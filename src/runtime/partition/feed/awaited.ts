@@ -2,7 +2,7 @@
  * The SQL index stores what an invocation waits for as bits, so that lists can distinguish timers
  * from calls.
  */
-import { traitsOf } from "#core/journal/index";
+import { traitsOfCommand } from "#core/journal/index";
 import {
   CANCEL_SIGNAL,
   completionIdsOfCommand,
@@ -71,7 +71,7 @@ export class AwaitedSearch {
     }
     for (const id of completionIdsOfCommand(type, body)) {
       if (this.#completions.delete(id)) {
-        this.#bits |= AWAITED.step | AWAITED[traitsOf(type)?.awaits ?? "step"];
+        this.#bits |= AWAITED.step | AWAITED[traitsOfCommand(type)?.awaits ?? "step"];
       }
     }
   }

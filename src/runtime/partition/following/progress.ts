@@ -1,6 +1,6 @@
 /** The progress of an invocation, as reported to clients that follow it. */
 
-import { type OriginalStatus, originalStatusOf } from "#core/journal/index";
+import { type RestateStatus, restateStatusOf } from "#core/journal/index";
 import type {
   Failure,
   InvocationId,
@@ -33,7 +33,7 @@ export interface ProgressRequest {
 }
 
 /** The state of an invocation. `ready` is reported as `running`. */
-export type ProgressState = Exclude<OriginalStatus, "ready">;
+export type ProgressState = Exclude<RestateStatus, "ready">;
 
 /** The current state of an invocation, with the journal entries that the caller lacks. */
 export interface InvocationProgress {
@@ -135,7 +135,7 @@ function pageOf(
 }
 
 function stateOf(status: InvocationStatus, attempt: InvokerStatus | undefined): ProgressState {
-  const visible = originalStatusOf(status, attempt);
+  const visible = restateStatusOf(status, attempt);
   // `ready` means that the invocation has started before, and waits for a slot to continue.
   return visible === "ready" ? "running" : visible;
 }

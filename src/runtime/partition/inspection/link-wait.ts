@@ -13,7 +13,7 @@ import {
   instanceOf,
 } from "#core/model/index";
 import {
-  type Awaited,
+  type AwakeableOrPromise,
   findSignalEntry,
   isResolved,
   type PartitionState,
@@ -32,7 +32,7 @@ const EVENTS_MAX = 10_000;
  * yet, or does not report what it waits for.
  */
 export async function findEndedWait(
-  awaited: Awaited,
+  awaited: AwakeableOrPromise,
   madeAtMs: number,
   { node, processor }: AskedPlace,
 ): Promise<EndedWait | undefined> {
@@ -63,7 +63,7 @@ export async function findEndedWait(
  * Reads the stored state of a wait. Returns undefined unless the invocation has started, and the
  * awakeable or promise is open and awaited by no other invocation.
  */
-function readWait(state: PartitionState, awaited: Awaited) {
+function readWait(state: PartitionState, awaited: AwakeableOrPromise) {
   const { invocationId: id, signal, promise } = awaited;
   const status = state.invocations.get(id);
   if (status === undefined || stateOfAwaited(state, awaited) !== "open") return undefined;

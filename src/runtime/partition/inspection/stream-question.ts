@@ -29,9 +29,9 @@ import {
 } from "#core/records/stream-codec";
 import {
   type ChunkPage,
-  ofOtherHistory,
   readPage,
   type StreamView,
+  unknownOffsetRefusal,
 } from "#core/state-machine/streams/read-page";
 import { notFound } from "#core/state-machine/streams/stream-edit";
 import { isExpired } from "#core/state-machine/streams/stream-rows";
@@ -172,7 +172,7 @@ function readNow(store: PartitionStore, request: StoredRead, clock: Clock) {
   const question = store.streams.reader<StoredPage | StreamRefusal>(id, (head, fetch) => {
     if (head === undefined || isExpired(head, clock.nowMs())) return notFound(address);
     const { contentType, born, touchedAtMs, ttlMs, expiresAtMs } = head;
-    if (born !== (request.born ?? born)) return ofOtherHistory(head);
+    if (born !== (request.born ?? born)) return unknownOffsetRefusal(head);
     const isKept =
       position !== undefined && position >= head.start.position && position < head.end.position;
     const [chunk] = isKept ? fetch({ from: position, to: position + 1, bytesMax: 1 }) : [];

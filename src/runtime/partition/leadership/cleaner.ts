@@ -1,13 +1,13 @@
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
-import type { Expiry } from "#core/state-machine/index";
+import type { RetentionExpiry } from "#core/state-machine/index";
 
 /**
  * Selects expiries up to `upToMs`. It starts after `after`, because scanning past deleted rows is
  * slow.
  */
 export interface ExpiryRange {
-  readonly after: Expiry | undefined;
+  readonly after: RetentionExpiry | undefined;
   readonly upToMs: number;
 }
 
@@ -17,11 +17,11 @@ export interface CleanerOptions {
   readonly random: Random;
   readonly intervalMs: number;
   /** Reads the next expiries in a range, oldest first. Flushes unwritten rows first. */
-  pages(range: ExpiryRange, limit: number): Promise<readonly Expiry[]>;
+  pages(range: ExpiryRange, limit: number): Promise<readonly RetentionExpiry[]>;
   /**
    * Proposes the removal. Resolves when it is applied, or with false if it could not be proposed.
    */
-  purge(expiries: readonly Expiry[]): Promise<boolean>;
+  purge(expiries: readonly RetentionExpiry[]): Promise<boolean>;
   onError(error: unknown): void;
 }
 
@@ -66,7 +66,7 @@ export class Cleaner {
 
   async #pass(): Promise<void> {
     const upToMs = this.#options.clock.nowMs();
-    let after: Expiry | undefined;
+    let after: RetentionExpiry | undefined;
     while (!this.#isClosed) {
       const page = await this.#options.pages({ after, upToMs }, PAGE);
       if (page.length === 0 || !(await this.#options.purge(page))) return;

@@ -1,4 +1,4 @@
-import { isSameBook } from "#core/records/row-codec";
+import { areSameRules } from "#core/records/row-codec";
 import type { PartitionRule } from "#core/state-machine/index";
 
 interface Leader {
@@ -39,13 +39,13 @@ export class KnownRules {
    * @param stored the partition's rules when its leader was elected
    */
   async catchUp(leader: Leader, stored: readonly PartitionRule[]): Promise<void> {
-    if (this.#rules === undefined || isSameBook(this.#rules, stored)) return;
+    if (this.#rules === undefined || areSameRules(this.#rules, stored)) return;
     if (!isHarmless(this.#rules, stored)) {
       this.#waiting.add(leader);
       if (!(await this.refresh())) return;
       this.#waiting.delete(leader);
     }
-    if (!isSameBook(this.#rules, stored)) leader.updateRules(this.#rules);
+    if (!areSameRules(this.#rules, stored)) leader.updateRules(this.#rules);
   }
 }
 

@@ -9,7 +9,7 @@ import {
   type InvocationId,
   type InvocationTarget,
   instanceOf,
-  type ScheduleTrouble,
+  type ScheduleProblem,
 } from "#core/model/index";
 import { payloadBytesOf } from "#core/records/command-kinds";
 import type {
@@ -182,7 +182,7 @@ export class PartitionLeader implements InvokerHost {
   }
 
   /** Schedules that fail to make their calls, by name. */
-  get scheduleTroubles(): ReadonlyMap<string, ScheduleTrouble> {
+  get scheduleTroubles(): ReadonlyMap<string, ScheduleProblem> {
     return this.#schedules.troubles.byName;
   }
 

@@ -1,5 +1,5 @@
 import type { InvocationId, LimitGrant } from "#core/model/index";
-import type { Effect, Expiry, PartitionState, Timer } from "#core/state-machine/index";
+import type { Effect, PartitionState, RetentionExpiry, Timer } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { PartitionRequest } from "../client.ts";
 import { kindOf } from "../rpc/request-kinds.ts";
@@ -42,9 +42,11 @@ export class PausedServices {
   }
 
   /** Returns the timers or expiries that belong to resumed services. */
-  async select<Item extends Timer | Expiry>(items: readonly Item[]): Promise<readonly Item[]> {
+  async select<Item extends Timer | RetentionExpiry>(
+    items: readonly Item[],
+  ): Promise<readonly Item[]> {
     const store = this.#store;
-    const all: readonly (Timer | Expiry)[] = items;
+    const all: readonly (Timer | RetentionExpiry)[] = items;
     await Promise.all([
       store.invocations.preload(
         all.flatMap((item) => ("invocationId" in item ? item.invocationId : [])),
@@ -107,7 +109,7 @@ export class UnusedGrants {
  * Returns the service that a timer or expiry belongs to. A schedule belongs to the service it
  * calls.
  */
-function ownerOf(state: PartitionState, item: Timer | Expiry): string | undefined {
+function ownerOf(state: PartitionState, item: Timer | RetentionExpiry): string | undefined {
   // A stream belongs to no service, so it is held until the whole cluster is resumed.
   if (item.kind === "stream") return undefined;
   if (item.kind === "group") return state.groups.get(item.groupId)?.service;

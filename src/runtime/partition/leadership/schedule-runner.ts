@@ -8,7 +8,7 @@ import {
 } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import { planWake } from "#core/schedules/index";
-import type { CommandOf, ScheduleTurn, Timer } from "#core/state-machine/index";
+import type { CommandOf, ScheduleWakeUp, Timer } from "#core/state-machine/index";
 import { type CalleeSources, resolveCallee } from "#runtime/calls/scheduled-call";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { SchemaView } from "#runtime/schema/index";
@@ -100,9 +100,9 @@ export class ScheduleRunner {
   }
 
   /** Plans the next record. Schedules that do not fit in it go back to the queue. */
-  #turnsOf(due: readonly DueSchedule[]): readonly ScheduleTurn[] {
+  #turnsOf(due: readonly DueSchedule[]): readonly ScheduleWakeUp[] {
     const { store, clock } = this.#options;
-    const turns: ScheduleTurn[] = [];
+    const turns: ScheduleWakeUp[] = [];
     const encryption = this.#options.encryption?.();
     const sources = { schema: this.#options.schema(), format: this.#options.format(), encryption };
     let bytes = 0;
@@ -129,7 +129,7 @@ export function planTurn(
   status: ScheduleStatus,
   nowMs: number,
   sources: CalleeSources,
-): Omit<ScheduleTurn, "scheduleId" | "wakeMs"> {
+): Omit<ScheduleWakeUp, "scheduleId" | "wakeMs"> {
   const { incarnation, definition, waiting } = status;
   const isStrict = allows(sources.format, "strict-schedules") ? true : undefined;
   const revision = allows(sources.format, "read-firings") ? status.revision : undefined;

@@ -3,7 +3,7 @@
  */
 import type { InvocationId } from "#core/model/index";
 import { blockName } from "#core/state-machine/flow-control/limit-tables";
-import { hasLevel, homeOf, levelsOf } from "#core/state-machine/flow-control/tickets";
+import { coordinatorOf, hasLevel, levelsOf } from "#core/state-machine/flow-control/tickets";
 import { limitPaths, matchingRule, type PartitionState } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { Inspector } from "../inspection/inspectors.ts";
@@ -102,7 +102,9 @@ function freedBySuspension(state: PartitionState, id: InvocationId): readonly st
 }
 
 async function askHomes<Item>(services: Asker, name: string, levels: readonly string[]) {
-  const byHome = Map.groupBy(new Set(levels), (level) => services.partitionOf(homeOf(level)));
+  const byHome = Map.groupBy(new Set(levels), (level) =>
+    services.partitionOf(coordinatorOf(level)),
+  );
   const answers = Array.from(byHome, ([partitionId, request]) =>
     askLeader<Item>(services, { partitionId, name, request }),
   );

@@ -11,7 +11,7 @@ import {
   isInvocationless,
 } from "#core/model/index";
 import type { Ticket } from "#core/state-machine/flow-control/tickets";
-import { type Holding, type Wait, waitOf } from "#core/state-machine/index";
+import { type HeldSlots, type InvocationWait, waitOf } from "#core/state-machine/index";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import type { InspectedPartition } from "../inspection/inspectors.ts";
 
@@ -44,7 +44,7 @@ export interface CallStatus extends Partial<Activity> {
   readonly sinceMs: number;
   /** Time of the call's last journal entry. */
   readonly progressMs?: number;
-  readonly holds: readonly Holding[];
+  readonly holds: readonly HeldSlots[];
 }
 
 export interface CallQuery {
@@ -112,7 +112,7 @@ async function readSteps(partition: InspectedPartition, id: InvocationId, contex
 interface Call {
   readonly id: InvocationId;
   readonly status: InvocationStatus;
-  readonly wait: Wait;
+  readonly wait: InvocationWait;
   readonly steps: StepReader;
   readonly attempt: InvokerStatus | undefined;
 }

@@ -4,10 +4,10 @@
  */
 import type { SlotHolder } from "#core/api-types/limits";
 import { formatTarget, formatTime, type InvocationId } from "#core/model/index";
-import { type Level, ruledLevels } from "#core/state-machine/flow-control/levels";
+import { type LimitLevel, ruledLevels } from "#core/state-machine/flow-control/levels";
 import { blockName } from "#core/state-machine/flow-control/limit-tables";
-import { takesTurns } from "#core/state-machine/flow-control/limits";
-import { homeOf } from "#core/state-machine/flow-control/tickets";
+import { hasFairQueueing } from "#core/state-machine/flow-control/limits";
+import { coordinatorOf } from "#core/state-machine/flow-control/tickets";
 import { askLeader, type Inspector, type PartitionInspection } from "../inspection/inspectors.ts";
 import { type CallContext, type CallQuery, type CallStatus, readCalls } from "./call-status.ts";
 import { type GroupPlace, readGroupPlaces, type Seat } from "./group-place.ts";
@@ -103,7 +103,7 @@ export async function askGrants(
   query: GrantQuery,
 ): Promise<ReadonlyMap<string, LevelGrants>> {
   const asked = { name: GRANTS, items: query.levels };
-  return new Map(await askEach(homes, asked, homeOf, (own) => ({ ...query, levels: own })));
+  return new Map(await askEach(homes, asked, coordinatorOf, (own) => ({ ...query, levels: own })));
 }
 
 export async function askGroupPlaces(
@@ -145,7 +145,7 @@ export async function askHolders(
 /** Yields every slot that is held. Yields no page unless the rules use fair turns. */
 export async function* scanHolders(homes: Homes): AsyncIterable<readonly LimitHolderRow[]> {
   const rules = homes.rules.known ?? [];
-  for (const name of takesTurns(rules) ? [TICKET_GRANTS, DIRECT_GRANTS] : []) {
+  for (const name of hasFairQueueing(rules) ? [TICKET_GRANTS, DIRECT_GRANTS] : []) {
     for await (const grants of askPages<Grant>(homes, name, homes.allPartitionIds)) {
       const ids = grants.map(({ invocationId }) => invocationId);
       const calls = await askCalls(homes, { ids, isBrief: true });
@@ -153,7 +153,7 @@ export async function* scanHolders(homes: Homes): AsyncIterable<readonly LimitHo
         const call = calls.get(grant.invocationId);
         if (call === undefined) return [];
         return grant.levels.map((level) => {
-          const { rule } = ruledLevels(rules, level).at(-1) as Level;
+          const { rule } = ruledLevels(rules, level).at(-1) as LimitLevel;
           return { ...holderOf(grant, call), level, rule: rule?.pattern, call: call.target };
         });
       });

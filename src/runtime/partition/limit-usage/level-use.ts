@@ -1,5 +1,5 @@
 /** Reads the usage of the limit levels in one coordinator partition. */
-import type { AmountUse, LevelUse } from "#core/api-types/limits";
+import type { LevelUse, QuotaUsage } from "#core/api-types/limits";
 import { ANY_CONCURRENCY, formatTime } from "#core/model/index";
 import { printBudget, printRate } from "#core/model/rate-text";
 import { pathOfNode } from "#core/state-machine/flow-control/home/lane-names";
@@ -8,11 +8,11 @@ import {
   EMPTY_METER,
   isIdle,
   type Meter,
-  type Reading,
+  type MeterReading,
   usedOfRate,
   useOfBudget,
 } from "#core/state-machine/flow-control/home/meter";
-import { type Level, ruledLevels } from "#core/state-machine/flow-control/levels";
+import { type LimitLevel, ruledLevels } from "#core/state-machine/flow-control/levels";
 import { blockName, isTagBlock } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
@@ -68,7 +68,7 @@ export async function readLevels(
       .filter((path) => path > after && (end === undefined || path <= end))
       .sort();
     const rows = paths.slice(0, pageRows).flatMap((path) => {
-      const level = ruledLevels(state.rules(), path).at(-1) as Level;
+      const level = ruledLevels(state.rules(), path).at(-1) as LimitLevel;
       const reading = { meter: meters.get(path) ?? EMPTY_METER, limits: level.limits, nowMs };
       const use = levelUse(state, level, reading, oldest.get(path));
       const isCounting = level.isMetered && !isIdle(reading.meter, nowMs);
@@ -104,8 +104,8 @@ export function oldestByLevel({ limits }: PartitionState): ReadonlyMap<string, n
 
 function levelUse(
   { flow, limits }: PartitionState,
-  { path, rule }: Level,
-  reading: Reading,
+  { path, rule }: LimitLevel,
+  reading: MeterReading,
   oldestMs: number | undefined,
 ): LevelUse {
   const { concurrency = ANY_CONCURRENCY, pattern = null } = rule ?? {};
@@ -139,12 +139,12 @@ function levelUse(
   };
 }
 
-function amountsOf(reading: Reading): readonly AmountUse[] {
-  const rates = reading.limits.rates.map((rate): AmountUse => {
+function amountsOf(reading: MeterReading): readonly QuotaUsage[] {
+  const rates = reading.limits.rates.map((rate): QuotaUsage => {
     const used = usedOfRate(reading, rate);
     return { kind: "rate", name: printRate(rate), count: rate.count, used, resets_at: null };
   });
-  const budgets = reading.limits.budgets.map((budget): AmountUse => {
+  const budgets = reading.limits.budgets.map((budget): QuotaUsage => {
     const { spent: used, untilMs } = useOfBudget(reading, budget);
     const name = printBudget(budget);
     return { kind: "budget", name, count: budget.count, used, resets_at: formatTime(untilMs) };

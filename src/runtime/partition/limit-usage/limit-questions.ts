@@ -1,15 +1,20 @@
 /** Queries to the coordinator partitions of limits, and the inspectors that handle them. */
 import type { Clock } from "#base/clock";
-import type { LevelUse, LimitPlace } from "#core/api-types/limits";
+import type { LevelUse, LimitQueuePosition } from "#core/api-types/limits";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
 import {
   type QueuedTicket,
-  type QueuePlace,
+  type QueuePosition,
   ticketName,
 } from "#core/state-machine/flow-control/limit-tables";
-import { takesTurns } from "#core/state-machine/flow-control/limits";
-import { homeOf, levelsOf, rootOf, type Ticket } from "#core/state-machine/flow-control/tickets";
+import { hasFairQueueing } from "#core/state-machine/flow-control/limits";
+import {
+  coordinatorOf,
+  levelsOf,
+  rootOf,
+  type Ticket,
+} from "#core/state-machine/flow-control/tickets";
 import type { PartitionRule, PartitionState } from "#core/state-machine/index";
 import { QUEUED } from "#runtime/partition-store/limit-rows";
 import { askLeader, type Inspector, type PartitionInspection } from "../inspection/inspectors.ts";
@@ -18,7 +23,7 @@ import { type Home, placeOf } from "./ticket-place.ts";
 import { TurnForecast } from "./turn-forecast.ts";
 
 /** A call, a retry or a permit that waits for a limit. */
-export interface LimitWaitRow extends LimitPlace {
+export interface LimitWaitRow extends LimitQueuePosition {
   readonly invocationId: InvocationId;
   readonly limit: string;
   readonly priority: number;
@@ -59,7 +64,7 @@ function rowOf(home: Home, { ticket, sinceMs, lane, number }: Waiting): LimitWai
   return { invocationId, limit, priority, sinceMs, ...placeOf(home, ticket, { lane, number }) };
 }
 
-type Waiting = Pick<QueuedTicket, "ticket" | "sinceMs"> & QueuePlace;
+type Waiting = Pick<QueuedTicket, "ticket" | "sinceMs"> & QueuePosition;
 
 function rowsOf(state: PartitionState, waiting: readonly Waiting[], nowMs: number) {
   if (waiting.length === 0) return [];
@@ -101,10 +106,10 @@ function readPlaces(state: PartitionState, names: readonly string[], nowMs: numb
  */
 export function homesIn(homes: Homes): readonly number[] {
   const rules = homes.rules.known ?? [];
-  if (!takesTurns(rules)) return [];
+  if (!hasFairQueueing(rules)) return [];
   const roots = rules.flatMap((rule) => (rule.kind === "limit" ? [rootOf(rule.pattern)] : []));
   if (roots.includes("*")) return homes.allPartitionIds;
-  return [...new Set(roots.map((root) => homes.partitionOf(homeOf(root))))];
+  return [...new Set(roots.map((root) => homes.partitionOf(coordinatorOf(root))))];
 }
 
 export async function* askPages<Row>(
@@ -126,7 +131,11 @@ export async function* askPages<Row>(
  * turns.
  */
 export function scanLevels(homes: Homes): AsyncIterable<readonly LevelUse[]> {
-  return askPages(homes, LEVELS, takesTurns(homes.rules.known ?? []) ? homes.allPartitionIds : []);
+  return askPages(
+    homes,
+    LEVELS,
+    hasFairQueueing(homes.rules.known ?? []) ? homes.allPartitionIds : [],
+  );
 }
 
 export function scanWaits(homes: Homes): AsyncIterable<readonly LimitWaitRow[]> {
@@ -141,7 +150,7 @@ export async function askPlaces(
   homes: PartitionInspection,
   tickets: readonly Ticket[],
 ): Promise<ReadonlyMap<string, LimitWaitRow>> {
-  const byHome = Map.groupBy(tickets, ({ path }) => homes.partitionOf(homeOf(path)));
+  const byHome = Map.groupBy(tickets, ({ path }) => homes.partitionOf(coordinatorOf(path)));
   const asked = Array.from(byHome, async ([partitionId, members]) => {
     const question = { partitionId, name: PLACES, request: members.map(ticketName) };
     try {

@@ -1,7 +1,7 @@
 /** Finds the calls that hold the slots of a level, from the rows of its coordinator partition. */
 import { type InvocationId, partitionKeyOf } from "#core/model/index";
-import { type HomeTicket, ticketName } from "#core/state-machine/flow-control/limit-tables";
-import { hasLevel, homeOf, levelsOf } from "#core/state-machine/flow-control/tickets";
+import { type CoordinatorTicket, ticketName } from "#core/state-machine/flow-control/limit-tables";
+import { coordinatorOf, hasLevel, levelsOf } from "#core/state-machine/flow-control/tickets";
 import { type PartitionState, waitOf } from "#core/state-machine/index";
 import { TICKETS } from "#runtime/partition-store/limit-rows";
 import type { Page, ReadHome } from "./level-use.ts";
@@ -64,8 +64,8 @@ export async function readGrants(
   }
   // The calls of a scope live in its coordinator partition, and their ids start with the same
   // partition key.
-  const key = partitionKeyOf(homeOf(level));
-  let after: InvocationId | undefined = homeOf(level);
+  const key = partitionKeyOf(coordinatorOf(level));
+  let after: InvocationId | undefined = coordinatorOf(level);
   for (rows = 0; after !== undefined && !isDone() && rows < rowsMax; rows += PAGE_ROWS) {
     const page: InvocationId[] = await tables.invokedAfter(after, PAGE_ROWS);
     const ids = page.filter((id) => partitionKeyOf(id) === key);
@@ -109,7 +109,7 @@ export async function readDirectGrants(home: ReadHome, after: string): Promise<P
   return { rows: found.filter((grant) => grant !== undefined), next: ids[PAGE_ROWS - 1] ?? null };
 }
 
-function grantOf({ ticket, place, sinceMs }: HomeTicket): Grant | undefined {
+function grantOf({ ticket, place, sinceMs }: CoordinatorTicket): Grant | undefined {
   const { invocationId, path, number, slotLevels } = ticket;
   const levels = levelsOf(path).filter((_, depth) => hasLevel(slotLevels, depth));
   if (place !== undefined || ticket.isPlaceholder || levels.length === 0) return undefined;

@@ -3,8 +3,8 @@ import { ServerError } from "#core/errors/index";
 import type { InvocationId, InvocationTarget } from "#core/model/index";
 import { pathOfNode } from "#core/state-machine/flow-control/home/lane-names";
 import { headOf } from "#core/state-machine/flow-control/home/turns";
-import { type Level, ruledLevels } from "#core/state-machine/flow-control/levels";
-import { lackOf } from "#core/state-machine/flow-control/limit-tables";
+import { type LimitLevel, ruledLevels } from "#core/state-machine/flow-control/levels";
+import { shortageOf } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
 import { GROUPS } from "#runtime/partition-store/group-rows";
@@ -196,12 +196,13 @@ export class StallSearch {
  */
 function longFullLevels(state: PartitionState, nowMs: number): ReadonlyMap<string, number> {
   const { blocks, order } = state.limits;
-  const full = [...blocks.rows.values()].filter((block) => lackOf(block) === "slots");
+  const full = [...blocks.rows.values()].filter((block) => shortageOf(block) === "slots");
   const oldest = full.length === 0 ? undefined : oldestByLevel(state);
   const long = full.filter(({ path }) => {
     const sinceMs = oldest?.get(path);
     // If rules refuse calls that wait too long, a stalled level may have no old call.
-    const refuses = ({ limits }: Level) => limits.maxWaitMs !== undefined || limits.dropsOldest;
+    const refuses = ({ limits }: LimitLevel) =>
+      limits.maxWaitMs !== undefined || limits.dropsOldest;
     if (sinceMs === undefined) return false;
     return nowMs - sinceMs >= STALL_MS || ruledLevels(state.rules(), path).some(refuses);
   });

@@ -1,5 +1,5 @@
 /** Estimates why a ticket waits, and for how long. */
-import type { LimitCause, LimitPlace } from "#core/api-types/limits";
+import type { LimitCause, LimitQueuePosition } from "#core/api-types/limits";
 import { type Budget, formatTime, type Rate } from "#core/model/index";
 import { printBudget, printRate } from "#core/model/rate-text";
 import { opensAtMs } from "#core/state-machine/flow-control/home/back-off";
@@ -8,19 +8,19 @@ import { readTag } from "#core/state-machine/flow-control/home/lane-names";
 import {
   backOffOf,
   burstOf,
+  type MeterReading,
   neededOf,
-  type Reading,
   usedOfRate,
   useOfBudget,
   useOfRate,
 } from "#core/state-machine/flow-control/home/meter";
 import { findObstacle } from "#core/state-machine/flow-control/home/obstacles";
 import { findBlock, readingOf } from "#core/state-machine/flow-control/home/room";
-import { type Level, ruledLevels } from "#core/state-machine/flow-control/levels";
+import { type LimitLevel, ruledLevels } from "#core/state-machine/flow-control/levels";
 import {
   blockName,
   isTagBlock,
-  type QueuePlace,
+  type QueuePosition,
 } from "#core/state-machine/flow-control/limit-tables";
 import type { Ticket } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
@@ -35,7 +35,7 @@ export interface Home {
 
 /** One reason why a ticket cannot be granted now. */
 interface Delay {
-  readonly level: Level;
+  readonly level: LimitLevel;
   readonly cause: LimitCause;
   readonly allows: string | null;
   /** End of the delay; infinite if it cannot be predicted. */
@@ -51,7 +51,7 @@ const WAIT_MS_MAX = 10 * 365 * 86_400_000;
 /**
  * Returns the level and cause that delay a ticket longest, with its position and expected start.
  */
-export function placeOf(home: Home, ticket: Ticket, place: QueuePlace): LimitPlace {
+export function placeOf(home: Home, ticket: Ticket, place: QueuePosition): LimitQueuePosition {
   const levels = ruledLevels(home.state.rules(), ticket.path);
   const heldBack = behindPlaceholders(home, ticket, place);
   if (heldBack !== undefined) return heldBack;
@@ -83,8 +83,8 @@ export function placeOf(home: Home, ticket: Ticket, place: QueuePlace): LimitPla
 function behindPlaceholders(
   home: Home,
   ticket: Ticket,
-  { lane }: QueuePlace,
-): LimitPlace | undefined {
+  { lane }: QueuePosition,
+): LimitQueuePosition | undefined {
   const { nextLimit: path } = ticket;
   if (path === undefined) return undefined;
   const rules = home.state.rules();
@@ -99,7 +99,12 @@ function behindPlaceholders(
   return { path, rule, ...unknown, held_in: ticket.path };
 }
 
-function delaysAt(home: Home, ticket: Ticket, level: Level, position: number): readonly Delay[] {
+function delaysAt(
+  home: Home,
+  ticket: Ticket,
+  level: LimitLevel,
+  position: number,
+): readonly Delay[] {
   const delays: Delay[] = [];
   if (findBlock(home, { ...ticket, charge: [] }, [level]) !== undefined) {
     const allows = `${level.rule?.concurrency}`;
@@ -135,7 +140,7 @@ function delaysAt(home: Home, ticket: Ticket, level: Level, position: number): r
  * Returns the time at which a rate admits the call at a queue position, possibly many periods
  * ahead.
  */
-function rateAllowsAtMs(reading: Reading, rate: Rate, position: number, cost: number): number {
+function rateAllowsAtMs(reading: MeterReading, rate: Rate, position: number, cost: number): number {
   const amount = position * cost;
   const { count, periodMs } = rate;
   const { slices, paceMs } = useOfRate(reading, rate);
@@ -155,7 +160,7 @@ function rateAllowsAtMs(reading: Reading, rate: Rate, position: number, cost: nu
 
 /** Returns the start of the period in which a budget admits the call at a queue position. */
 function budgetAllowsAtMs(
-  reading: Reading,
+  reading: MeterReading,
   budget: Budget,
   position: number,
   cost: number,

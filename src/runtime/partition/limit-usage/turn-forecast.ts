@@ -3,15 +3,15 @@
  * other queues.
  */
 import {
-  kindOfLane,
-  OWN,
+  kindOfQueue,
+  PATH_END_MARK,
   pathOfNode,
   readClass,
   readTag,
 } from "#core/state-machine/flow-control/home/lane-names";
 import { AGAIN_WEIGHT, weightOfClass } from "#core/state-machine/flow-control/home/turns";
 import { ruledLevels } from "#core/state-machine/flow-control/levels";
-import { blockName, type QueuePlace } from "#core/state-machine/flow-control/limit-tables";
+import { blockName, type QueuePosition } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
 
@@ -97,7 +97,7 @@ export class TurnForecast {
   }
 
   /** The position of a ticket at each level of its path, from the top; 1 is next. */
-  positionsOf({ lane, number }: QueuePlace): readonly number[] {
+  positionsOf({ lane, number }: QueuePosition): readonly number[] {
     const row = this.#state.limits.nodes.get(lane);
     const { first = number, last = number } = row?.lane ?? {};
     // Assume that the gaps left by removed tickets are spread evenly over the queue.
@@ -111,7 +111,8 @@ export class TurnForecast {
       const [above, name] = names.slice(depth - 1) as [string, string];
       const served = this.#tree.children.get(above)?.servedIn(position / this.#weightOf(name)) ?? 0;
       position = this.#isSpent(name) ? position + served : Math.max(position, served);
-      if (!above.endsWith(`/${OWN}`)) positions.unshift(this.#withClasses(names, above, position));
+      if (!above.endsWith(`/${PATH_END_MARK}`))
+        positions.unshift(this.#withClasses(names, above, position));
     }
     return positions;
   }
@@ -152,7 +153,7 @@ export class TurnForecast {
   /** Returns true if a key's budget is spent. Such a key takes no share from its siblings. */
   #isSpent(name: string): boolean {
     const components = name.split("/");
-    if (components.length < 3 || components.includes(OWN)) return false;
+    if (components.length < 3 || components.includes(PATH_END_MARK)) return false;
     const blockOf = (lack: string) =>
       this.#state.limits.blocks.get(blockName(pathOfNode(name), lack));
     return (blockOf("budget") ?? blockOf("units"))?.cause === "budget";
@@ -161,8 +162,9 @@ export class TurnForecast {
   #weightOf(name: string): number {
     const components = name.split("/");
     if (components.length === 2) return weightOfClass(readClass(components[1] as string));
-    const kind = kindOfLane(name);
-    if (components.includes(OWN)) return kind === "again" || kind === "yielded" ? AGAIN_WEIGHT : 1;
+    const kind = kindOfQueue(name);
+    if (components.includes(PATH_END_MARK))
+      return kind === "again" || kind === "yielded" ? AGAIN_WEIGHT : 1;
     return ruledLevels(this.#state.rules(), pathOfNode(name)).at(-1)?.limits.weight ?? 1;
   }
 }

@@ -1,5 +1,5 @@
 /** Finds the calls and attaches of a journal that have no result. Payloads may be encrypted. */
-import { traitsOf } from "#core/journal/index";
+import { traitsOfCommand } from "#core/journal/index";
 import {
   decodeNotification,
   type Future,
@@ -48,7 +48,7 @@ export class OpenCallSearch {
       this.#answered.add(id.completionId);
       if (result.kind === "invocation-id")
         this.#calleeIds.set(id.completionId, result.invocationId);
-    } else if (traitsOf(type)?.awaits === "call") {
+    } else if (traitsOfCommand(type)?.awaits === "call") {
       const call = readCall({ type, body }, this.#calleeIds);
       const isAwaited = call !== undefined && (this.#awaited?.delete(call.completionId) ?? true);
       if (isAwaited && !this.#answered.has(call.completionId)) this.found.push(call);

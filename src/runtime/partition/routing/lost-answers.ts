@@ -1,5 +1,5 @@
 import type { Clock, Scheduler } from "#base/clock";
-import type { IsDestroyed } from "#core/model/index";
+import type { IsScopeKeyDestroyed } from "#core/model/index";
 import { partitionReplyCodec } from "#core/records/reply-codec";
 import type { Caller } from "../caller.ts";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
@@ -76,7 +76,7 @@ export class LostAnswers {
     }
   }
 
-  forgetDestroyed(isDestroyed: IsDestroyed): void {
+  forgetDestroyed(isDestroyed: IsScopeKeyDestroyed): void {
     for (const [name, { scope }] of this.#answers) if (isDestroyed(scope)) this.#forget(name);
   }
 

@@ -2,7 +2,7 @@
 
 import { ServerError } from "#core/errors/index";
 import type { IfContents, InvocationId } from "#core/model/index";
-import { allows, type Feature } from "#core/records/formats";
+import { allows, type FormatFeature } from "#core/records/formats";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { Encryption } from "#security/encryption/index";
 import type { Belongings } from "#security/permissions/limits";
@@ -26,7 +26,7 @@ type Encrypt<Of> = (
 ) => LoggedRequest | Promise<LoggedRequest>;
 
 /** A feature of the storage format, and its description in the refusal. */
-type Need = readonly [feature: Feature, what: string];
+type Need = readonly [feature: FormatFeature, what: string];
 
 /**
  * The subject that a restricted token is checked against: a target, an invocation, or the whole
@@ -58,7 +58,7 @@ interface RequestKind<Of> {
 type Named = { readonly invocationId: InvocationId };
 
 const [yes, no] = [() => true, () => false];
-const needs = (feature: Feature, what: string) => (): Need => [feature, what];
+const needs = (feature: FormatFeature, what: string) => (): Need => [feature, what];
 
 const OF_INVOCATION = {
   ids: ({ invocationId }: Named) => [invocationId],

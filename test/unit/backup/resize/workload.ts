@@ -11,7 +11,7 @@ import {
   type JournalCommand,
 } from "#core/model/index";
 import { writePartitionKey } from "#core/model/partition-key";
-import { isSameBook } from "#core/records/row-codec";
+import { areSameRules } from "#core/records/row-codec";
 import { type IngestBatch, type PartitionRule, receiverOf } from "#core/state-machine/index";
 import { repliesOf, type TestPartition } from "#fixtures/partition";
 import {
@@ -88,7 +88,7 @@ export class Workload {
   /** Runs everything to its end, as new leaders would. */
   async finish(cluster: PlainCluster): Promise<void> {
     for (const partition of cluster.partitions) {
-      if (isSameBook(partition.store.rules(), BOOK)) continue;
+      if (areSameRules(partition.store.rules(), BOOK)) continue;
       await partition.apply({ kind: "update-rules", rules: BOOK });
     }
     for (const stream of STREAMS) await this.#ingest(cluster, stream, () => RECORDS);

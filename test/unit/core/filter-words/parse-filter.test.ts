@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { parseFilter, printWord, type Term, UNFINISHED } from "#core/filter-words/index";
+import { type FilterTerm, parseFilter, printWord, UNFINISHED } from "#core/filter-words/index";
 
-function termsOf(text: string): readonly Term[] {
+function termsOf(text: string): readonly FilterTerm[] {
   const parsed = parseFilter(text);
   if (!parsed.ok) throw new Error(parsed.problem);
   return parsed.terms;

@@ -1,6 +1,6 @@
 /** The word for users, and that of the original, for all that an invocation can be. */
 import { describe, expect, test } from "vitest";
-import { originalStatusOf, stateOf } from "#core/journal/index";
+import { restateStatusOf, stateOf } from "#core/journal/index";
 import { failureOf, type InvocationResult, type InvocationStatus } from "#core/model/index";
 
 type Attempt = Parameters<typeof stateOf>[1];
@@ -28,7 +28,7 @@ describe("an invocation that is under way", () => {
     ["paused", "paused", { kind: "paused" }],
   ])("is %s, and %s in SQL", (state, original, facts, attempt = undefined, isIdle = false) => {
     expect(stateOf(statusOf(facts), attempt, { isIdle })).toBe(state);
-    expect(originalStatusOf(statusOf(facts), attempt)).toBe(original);
+    expect(restateStatusOf(statusOf(facts), attempt)).toBe(original);
   });
 });
 
@@ -50,6 +50,6 @@ describe("an invocation that has ended", () => {
     const status = statusOf({ kind: "completed", result, wasCancelled });
 
     expect(stateOf(status, undefined, { isIdle: false })).toBe(state);
-    expect(originalStatusOf(status, undefined)).toBe("completed");
+    expect(restateStatusOf(status, undefined)).toBe("completed");
   });
 });

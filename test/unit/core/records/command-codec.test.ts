@@ -15,18 +15,18 @@ import { decodeRecord, encodeRecord } from "#core/records/command-codec";
 import type { TicketOutcome } from "#core/state-machine/flow-control/tickets";
 import type {
   Command,
-  Expiry,
   InvocationSink,
   OutboxMessage,
   PartitionRule,
   PinChange,
   RequestId,
+  RetentionExpiry,
   ScheduleChange,
-  ScheduleTurn,
+  ScheduleWakeUp,
   StateMutation,
   Timer,
 } from "#core/state-machine/index";
-import type { TendStep } from "#core/state-machine/objects/catalogue";
+import type { CatalogueStep } from "#core/state-machine/objects/catalogue";
 import { EVERY_ROW } from "#fixtures/imported-rows";
 import {
   type Cases,
@@ -135,7 +135,7 @@ const timer = union<Timer>({
   stream: { timeMs: uint, streamId: invocationId },
   claims: { timeMs: uint, invocationId },
 });
-const expiry: fc.Arbitrary<Expiry> = fc.record({
+const expiry: fc.Arbitrary<RetentionExpiry> = fc.record({
   timeMs: uint,
   invocationId,
   kind: fc.constantFrom("completion", "journal"),
@@ -361,7 +361,7 @@ const definition: fc.Arbitrary<ScheduleDefinition> = fc.record({
   failuresMax: uint,
 });
 const missed = fc.record({ dueMs: uint, untilMs: uint });
-const scheduleTurn: fc.Arbitrary<ScheduleTurn> = fc.record({
+const scheduleTurn: fc.Arbitrary<ScheduleWakeUp> = fc.record({
   scheduleId: invocationId,
   incarnation: uint,
   wakeMs: uint,
@@ -381,7 +381,7 @@ const changeSink = fc.record({
   plannedUpTo: optional(uint),
 });
 
-const tendStep = union<TendStep>({
+const tendStep = union<CatalogueStep>({
   "follow-rules": {},
   pass: { service: text, number: uint, instances: list(text), after: optional(text) },
   expire: {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { encode } from "#base/wire-codec";
-import { isSameBook, ruleCodec } from "#core/records/row-codec";
+import { areSameRules, ruleCodec } from "#core/records/row-codec";
 
 test("builds that know limits alone read a pause as one that lets nothing start", () => {
   const stored = encode(ruleCodec, { kind: "pause", path: "#42" });
@@ -12,7 +12,7 @@ test("builds that know limits alone read a pause as one that lets nothing start"
 test("books differ if anything differs that is stored", () => {
   const limit = { kind: "limit", pattern: "a", concurrency: 1 } as const;
 
-  expect(isSameBook([limit], [{ ...limit }])).toBe(true);
-  expect(isSameBook([limit], [{ ...limit, concurrency: 2 }])).toBe(false);
-  expect(isSameBook([limit], [limit, { kind: "pause", path: "#1" }])).toBe(false);
+  expect(areSameRules([limit], [{ ...limit }])).toBe(true);
+  expect(areSameRules([limit], [{ ...limit, concurrency: 2 }])).toBe(false);
+  expect(areSameRules([limit], [limit, { kind: "pause", path: "#1" }])).toBe(false);
 });

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { digestOf, nameOf, readRow } from "#backup/import/row-digest";
-import type { RowName } from "#core/api-types/import";
+import type { ImportRowKey } from "#core/api-types/import";
 import { encodeSignal, type InvocationId, NOTIFICATION_TYPES } from "#core/model/index";
 import type { CopiedRow } from "#core/state-machine/imported-rows";
 import {
@@ -36,7 +36,7 @@ beforeEach(async () => {
 });
 
 async function isStored(row: CopiedRow): Promise<boolean> {
-  const name = nameOf(row) as RowName<InvocationId>;
+  const name = nameOf(row) as ImportRowKey<InvocationId>;
   const found = await partition.read((state) => readRow(state, name));
   return found !== undefined && digestOf(found) === digestOf(row);
 }

@@ -169,20 +169,20 @@ describe("a due time", () => {
   test("fails when there is no such handler", async () => {
     const partition = await begin();
     const { effects } = await fire(partition, { callee: undefined });
-    expect(effectsOf(effects, "schedule-stopped")).toMatchObject([{ trouble: "no-handler" }]);
+    expect(effectsOf(effects, "schedule-stopped")).toMatchObject([{ problem: "no-handler" }]);
     const { results } = await read(partition);
     expect(results[0]).toMatchObject({
       outcome: "failed",
       reason: "there is no handler Service/handle",
     });
     const again = await fire(partition);
-    expect(effectsOf(again.effects, "schedule-stopped")).toMatchObject([{ trouble: undefined }]);
+    expect(effectsOf(again.effects, "schedule-stopped")).toMatchObject([{ problem: undefined }]);
   });
 
   test("fails when the service requires a scope that the schedule lacks", async () => {
     const partition = await begin();
     const { effects } = await fire(partition, { callee: { ...callee, lacksScope: true } });
-    expect(effectsOf(effects, "schedule-stopped")).toMatchObject([{ trouble: "no-handler" }]);
+    expect(effectsOf(effects, "schedule-stopped")).toMatchObject([{ problem: "no-handler" }]);
     expect(await read(partition)).toMatchObject({
       running: [],
       results: [{ outcome: "failed", reason: "the service S requires a scope (stet.scope)" }],
@@ -302,7 +302,7 @@ describe("a schedule", () => {
       const effects = await finish(partition, number, number !== 1);
       const stopped = effectsOf(effects, "schedule-stopped");
       expect(stopped).toEqual(
-        number === 3 ? [{ kind: "schedule-stopped", name: "report", trouble: "stopped" }] : [],
+        number === 3 ? [{ kind: "schedule-stopped", name: "report", problem: "stopped" }] : [],
       );
     }
     expect((await read(partition)).pause?.reason).toBe("failures");
@@ -313,7 +313,7 @@ describe("a schedule", () => {
     expect(effects).toContainEqual({
       kind: "schedule-stopped",
       name: "report",
-      trouble: undefined,
+      problem: undefined,
     });
     await fire(partition);
     expect(await running(partition)).toHaveLength(1);

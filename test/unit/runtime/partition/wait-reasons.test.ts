@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { formatTime, withUuid } from "#core/model/index";
 import { ticketName } from "#core/state-machine/flow-control/limit-tables";
-import { homeOf } from "#core/state-machine/flow-control/tickets";
+import { coordinatorOf } from "#core/state-machine/flow-control/tickets";
 import { waitOf } from "#core/state-machine/index";
 import { ASK, DAY_MS, daily, failed, STARTED, tokens } from "#fixtures/limit-events";
 import { LimitPartitions, limitRule } from "#fixtures/limit-partitions";
@@ -104,7 +104,7 @@ test("a call of a service that a restore still holds waits for its release", asy
 
 test("a call that began before the rule of its scope is among the holders", async () => {
   const world = await LimitPartitions.open([], { isApart: false });
-  const id = withUuid(homeOf("s"), new Uint8Array(16).fill(1));
+  const id = withUuid(coordinatorOf("s"), new Uint8Array(16).fill(1));
   await world.apply(invoke(id, { target: target({ scope: "s" }) }));
   await world.setRules([limitRule("s", { concurrency: 2 })]);
   await world.call("later", undefined, { target: target({ scope: "s" }) });

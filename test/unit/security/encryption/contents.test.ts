@@ -4,13 +4,13 @@ import { describe, expect, test } from "vitest";
 import {
   type AttemptEvent,
   COMMAND_TYPES,
-  callOf,
   encodeInput,
   failureOf,
   type InvocationRequest,
   type JournalCommand,
   NOTIFICATION_TYPES,
   type ScheduleDefinition,
+  scheduledCallOf,
 } from "#core/model/index";
 import { COMMAND_READERS, decodeCommand } from "#core/service-protocol/index";
 import { TestPartition } from "#fixtures/partition";
@@ -257,10 +257,10 @@ test("a schedule adds the due time to a payload that it cannot read", () => {
   const callee = { target, retention: { completionMs: 0, journalMs: 0 } };
   const firing = { dueMs: 0, cause: "time" } as const;
 
-  const fired = callOf(encryption.for(undefined).schedule(definition), callee, firing);
+  const fired = scheduledCallOf(encryption.for(undefined).schedule(definition), callee, firing);
 
   expect(Buffer.from(fired.payload).includes(SECRET)).toBe(false);
-  const expected = callOf(definition, callee, firing);
+  const expected = scheduledCallOf(definition, callee, firing);
   const decrypted = fired.headers.map((header) => encryption.decryptor.header(header));
   expect(decrypted).toEqual(expected.headers);
   expect(Buffer.from(encryption.decryptor.value(fired.payload))).toEqual(

@@ -2,13 +2,13 @@
 import { describe, expect, test } from "vitest";
 import {
   COMMAND_TYPES,
-  callOf,
   ENCRYPTED_KINDS,
   encodeInput,
   failureOf,
   type Header,
   type ScheduleDefinition,
   type ScheduleStatus,
+  scheduledCallOf,
   shortenText,
 } from "#core/model/index";
 import { Encryption } from "#security/encryption/encryption";
@@ -42,7 +42,10 @@ test.each([`{"key":"${STOLEN}"}`, `${STOLEN} `, `a ${STOLEN}`, `[500] ${STOLEN}`
 test("the name of a schedule stays as it is, and decrypts only where a handler has passed it on", () => {
   const call = { headers: [], payload: NOTHING };
   const definition = { name: STOLEN, call } as unknown as ScheduleDefinition;
-  const { headers } = callOf(definition, { target: {} } as never, { dueMs: 0, cause: "time" });
+  const { headers } = scheduledCallOf(definition, { target: {} } as never, {
+    dueMs: 0,
+    cause: "time",
+  });
   const passedOn = headers.map((header) => encryption.for("a").header(header));
 
   const expected = Buffer.from(encodeInput(headers, NOTHING));

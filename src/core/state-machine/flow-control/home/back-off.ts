@@ -24,17 +24,17 @@ const DELAY_MS_MAX = 60_000;
 /** The back-off ends when its width reaches this number of calls. */
 const WIDTH_MAX = 1_024;
 /** One more probe is granted after this time, so that long calls cannot keep the level closed. */
-const PATIENCE_MS = 10_000;
+const PROBE_TIMEOUT_MS = 10_000;
 /** A level drops its back-off state this long after the delay has ended. */
 const REMEMBERED_MS = 600_000;
 
-export function isOver({ closedUntilMs }: BackOff, nowMs: number): boolean {
+export function isBackOffOver({ closedUntilMs }: BackOff, nowMs: number): boolean {
   return nowMs >= closedUntilMs + REMEMBERED_MS;
 }
 
 /** Returns the time at which the next call may be granted. */
 export function opensAtMs({ closedUntilMs, allowance, lastGrantMs }: BackOff): number {
-  return allowance > 0 ? closedUntilMs : Math.max(closedUntilMs, lastGrantMs + PATIENCE_MS);
+  return allowance > 0 ? closedUntilMs : Math.max(closedUntilMs, lastGrantMs + PROBE_TIMEOUT_MS);
 }
 
 export function afterGrant(backOff: BackOff, nowMs: number): BackOff {

@@ -8,7 +8,7 @@ import type { Units } from "#core/model/index";
 import { ALL_LEVELS, rootOf, type Ticket } from "../tickets.ts";
 
 /** Markers in node names. No component of a path can be or contain any of the three. */
-export const OWN = "=";
+export const PATH_END_MARK = "=";
 const TAG_MARK = "~";
 const COST_MARK = ">";
 
@@ -27,13 +27,13 @@ export interface TicketClass {
 /** The digit in a class name that says what the class needs besides slots. */
 const NEEDS = { nothing: 0, all: 1, rates: 2 };
 
-export function laneName(ticket: Ticket, needsUnits: boolean, tag?: string): string {
+export function queueName(ticket: Ticket, needsUnits: boolean, tag?: string): string {
   const { path, priority, slotLevels } = ticket;
   const root = rootOf(path);
   const units = !needsUnits ? NEEDS.nothing : ticket.mayOverspend ? NEEDS.rates : NEEDS.all;
   const needs = slotLevels === ALL_LEVELS && units === NEEDS.all ? "" : `-${slotLevels}-${units}`;
-  const lane = `${root}/${priority}${needs}${path.slice(root.length)}/${OWN}/${kindOf(ticket)}`;
-  return tag === undefined ? lane : withTag(lane, tag);
+  const queue = `${root}/${priority}${needs}${path.slice(root.length)}/${PATH_END_MARK}/${kindOf(ticket)}`;
+  return tag === undefined ? queue : withTag(queue, tag);
 }
 
 /**
@@ -44,8 +44,8 @@ function kindOf({ kind, isYielded }: Ticket): string {
   return kind === "new" ? "yielded" : "again";
 }
 
-export function withTag(lane: string, tag: string): string {
-  return `${lane.split(TAG_MARK)[0]}${TAG_MARK}${tag}`;
+export function withTag(queue: string, tag: string): string {
+  return `${queue.split(TAG_MARK)[0]}${TAG_MARK}${tag}`;
 }
 
 export function readClass(component: string): TicketClass {
@@ -59,18 +59,18 @@ export function readClass(component: string): TicketClass {
 /** Returns the path of the level that a node belongs to. */
 export function pathOfNode(name: string): string {
   const [root = "", , ...rest] = name.split("/");
-  const own = rest.indexOf(OWN);
+  const own = rest.indexOf(PATH_END_MARK);
   return [root, ...(own < 0 ? rest : rest.slice(0, own))].join("/");
 }
 
 /** Returns the kind of the tickets in a queue, or undefined if the node is not a queue. */
-export function kindOfLane(name: string): string | undefined {
-  return name.split(`/${OWN}/`)[1]?.split(TAG_MARK)[0];
+export function kindOfQueue(name: string): string | undefined {
+  return name.split(`/${PATH_END_MARK}/`)[1]?.split(TAG_MARK)[0];
 }
 
 /** Returns whether a node is a queue of tickets that may be refused. */
-export function isNewLane(name: string): boolean {
-  const kind = kindOfLane(name);
+export function isRefusableQueue(name: string): boolean {
+  const kind = kindOfQueue(name);
   return kind === "new" || kind === "yielded";
 }
 
@@ -99,7 +99,7 @@ export function splitCost(name: string): readonly [base: string, minCost?: Units
   return unit === undefined ? [base] : [base, [unit, Number(count)]];
 }
 
-export interface LaneTag {
+export interface QueueTag {
   readonly tag: string;
   /** The level that blocks the queue. */
   readonly path: string;
@@ -110,7 +110,7 @@ export interface LaneTag {
 }
 
 /** Parses the tag in a node's name. Returns undefined if there is no tag. */
-export function readTag(name: string): LaneTag | undefined {
+export function readTag(name: string): QueueTag | undefined {
   const tag = name.split(TAG_MARK)[1];
   if (tag === undefined) return undefined;
   const [kind, depth, count, unit] = tag.split(".");

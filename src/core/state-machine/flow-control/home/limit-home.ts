@@ -10,15 +10,15 @@ import type { InvocationId } from "#core/model/index";
 import type { CommandOf } from "../../command.ts";
 import { send, sendLater } from "../../messages.ts";
 import type { Turn } from "../../turn.ts";
-import { type Level, ruledLevels } from "../levels.ts";
+import { type LimitLevel, ruledLevels } from "../levels.ts";
 import {
-  type Block,
   blockName,
-  type HomeTicket,
+  type CoordinatorTicket,
   isTagBlock,
-  lackOf,
+  type LevelBlock,
   type QueuedTicket,
-  type QueuePlace,
+  type QueuePosition,
+  shortageOf,
   ticketName,
 } from "../limit-tables.ts";
 import { levelsOf, rootOf, type Ticket, type TicketMessageOf } from "../tickets.ts";
@@ -27,8 +27,8 @@ import { pathOfNode, placeholderTag, readTag, withTag } from "./lane-names.ts";
 import { isIdle } from "./meter.ts";
 import { findDeferredFirst, findObstacle, stillBlocks } from "./obstacles.ts";
 import { expectGrants } from "./read-ahead.ts";
-import { capRefusal, findRefusal, type Refusal, sendRefusal } from "./refusals.ts";
-import { returnRoom, takeRoom } from "./room.ts";
+import { capRefusal, findRefusal, sendRefusal, type TicketRefusal } from "./refusals.ts";
+import { freeCapacity, takeCapacity } from "./room.ts";
 import { dequeue, dueMsOf, enqueue, headOf, strictestWait } from "./turns.ts";
 
 /** The most tickets or blocks that one pass processes. A later record processes the rest. */
@@ -38,44 +38,51 @@ const MOVES_MAX = 256;
  */
 const CHAIN_MAX = 4 * MOVES_MAX;
 
-export function applyAskTicket(turn: Turn, asked: TicketMessageOf<"ask-ticket">): void {
-  const { ticket, isForced } = asked;
+export function applyAskTicket(turn: Turn, request: TicketMessageOf<"ask-ticket">): void {
+  const { ticket, isForced } = request;
   const { tickets, order } = turn.state.limits;
   const name = ticketName(ticket);
-  const known = asked.isRepeated ? tickets.get(name) : undefined;
+  const known = request.isRepeated ? tickets.get(name) : undefined;
   if (known !== undefined) {
     if (known.place === undefined) sendGrant(turn, ticket, known.sinceMs);
-    else if (asked.wantsReceipt) sendReceipt(turn, ticket);
+    else if (request.wantsReceipt) sendReceipt(turn, ticket);
     return;
   }
   const levels = ruledLevels(turn.state.rules(), ticket.path);
   // A source record that is not confirmed yet may be refused like a new call, but queues as
   // `patient`.
-  const isHeard = ticket.kind === "patient" && asked.wantsReceipt && ticket.isYielded !== true;
-  const kind = isHeard ? "new" : ticket.kind;
-  const refusal = findRefusal(turn, isHeard ? { ...ticket, kind } : ticket, levels);
+  const isUnconfirmed =
+    ticket.kind === "patient" && request.wantsReceipt && ticket.isYielded !== true;
+  const kind = isUnconfirmed ? "new" : ticket.kind;
+  const refusal = findRefusal(turn, isUnconfirmed ? { ...ticket, kind } : ticket, levels);
   if (refusal !== undefined) {
     sendRefusal(turn, ticket, refusal);
     return;
   }
   const root = rootOf(ticket.path);
   if (isForced || (order.waitingAt(root) === 0 && !findObstacle(turn, ticket, levels))) {
-    tickets.set(name, takeRoom(turn, ticket, levels));
+    tickets.set(name, takeCapacity(turn, ticket, levels));
     sendGrant(turn, ticket, turn.nowMs);
     return;
   }
-  const place = enqueue(turn, ticket, turn.nowMs);
-  tickets.set(name, { ticket, place, sinceMs: turn.nowMs, pendingLevels: 0, probeLevels: 0 });
+  const position = enqueue(turn, ticket, turn.nowMs);
+  tickets.set(name, {
+    ticket,
+    place: position,
+    sinceMs: turn.nowMs,
+    pendingLevels: 0,
+    probeLevels: 0,
+  });
   grantWaiting(turn, root);
-  const placeNow = () => tickets.get(name)?.place;
+  const currentPosition = () => tickets.get(name)?.place;
   // A repeated request may have crossed its refusal in transit, so it must not evict another
   // ticket.
-  const isCounted = kind === "new" && !asked.isRepeated && ticket.isYielded !== true;
+  const isCounted = kind === "new" && !request.isRepeated && ticket.isYielded !== true;
   for (const level of isCounted ? levels.toReversed() : []) {
-    const newest = placeNow();
+    const newest = currentPosition();
     if (newest !== undefined) enforceCap(turn, level, { ticket, ...newest });
   }
-  const waiting = asked.wantsReceipt && (kind === "new" || ticket.isYielded) && placeNow();
+  const waiting = request.wantsReceipt && (kind === "new" || ticket.isYielded) && currentPosition();
   if (!waiting) return;
   const isFirst = turn.state.limits.nodes.get(waiting.lane)?.lane?.first === waiting.number;
   sendReceipt(turn, ticket, ticket.isYielded === true && !isFirst ? { isBehind: true } : {});
@@ -89,18 +96,18 @@ function sendReceipt(
   send(turn, { kind: "queue-ticket", targetId: invocationId, number, ...delay });
 }
 
-type Placed = QueuePlace & { readonly ticket: Ticket };
+type PositionedTicket = QueuePosition & { readonly ticket: Ticket };
 
 /** Refuses one ticket if too many wait at a level. */
-function enforceCap(turn: Turn, level: Level, newest: Placed): void {
+function enforceCap(turn: Turn, level: LimitLevel, newest: PositionedTicket): void {
   const { order } = turn.state.limits;
   const { maxWaiting, dropsOldest } = level.limits;
   if (maxWaiting === undefined || order.waitingAt(level.path) <= maxWaiting) return;
-  const lane = dropsOldest === true ? order.oldestLane(level.path) : undefined;
-  const refused = lane === undefined ? newest : headOf(turn.state, lane);
+  const queue = dropsOldest === true ? order.oldestQueue(level.path) : undefined;
+  const refused = queue === undefined ? newest : headOf(turn.state, queue);
   const isNewest = refused.lane === newest.lane && refused.number === newest.number;
   refuseWaiting(turn, refused, capRefusal(isNewest ? "max-waiting" : "dropped", level));
-  reopen(turn, refused.ticket.path);
+  unblockPath(turn, refused.ticket.path);
 }
 
 export function applyReportTicket(turn: Turn, report: TicketMessageOf<"report-ticket">): void {
@@ -111,12 +118,12 @@ export function applyReportTicket(turn: Turn, report: TicketMessageOf<"report-ti
     dequeue(turn, row.place, "removed");
     tickets.set(name, undefined);
   }
-  returnRoom(turn, report, row?.place === undefined ? row : undefined);
-  reopen(turn, report.path);
+  freeCapacity(turn, report, row?.place === undefined ? row : undefined);
+  unblockPath(turn, report.path);
 }
 
 /** Ends the blocks on a path's levels after a change there, and grants the tickets that now fit. */
-export function reopen(turn: Turn, path: string): void {
+export function unblockPath(turn: Turn, path: string): void {
   const { blocks, order } = turn.state.limits;
   // Every waiting ticket is behind a block, so without blocks no ticket waits in this partition.
   if (blocks.rows.size === 0) return;
@@ -125,7 +132,7 @@ export function reopen(turn: Turn, path: string): void {
       if (blocks.get(name) !== undefined) blocks.set(name, undefined);
     }
     for (const name of order.tagBlocksAt(level)) {
-      const holds = order.hasTaggedLane(name) && stillBlocks(turn, blocks.get(name) as Block);
+      const holds = order.hasTaggedQueue(name) && stillBlocks(turn, blocks.get(name) as LevelBlock);
       if (!holds) blocks.set(name, undefined);
     }
   }
@@ -138,16 +145,16 @@ function grantWaiting(turn: Turn, root: string): number {
   const { order, tickets, claims } = state.limits;
   const local: InvocationId[] = [];
   let moves = 0;
-  for (let lane = order.nextLane(root); lane !== undefined; lane = order.nextLane(root)) {
+  for (let queue = order.nextQueue(root); queue !== undefined; queue = order.nextQueue(root)) {
     if (moves++ === MOVES_MAX) {
       setBlock(turn, { path: root, cause: "work", unit: undefined, untilMs: turn.nowMs });
       break;
     }
-    const head = nextHead(turn, lane);
+    const head = nextHead(turn, queue);
     const { ticket } = head;
     const levels = ruledLevels(state.rules(), ticket.path);
     const refusal = findRefusal(turn, ticket, levels);
-    if (refusal === undefined && staysBehind(turn, head, levels)) continue;
+    if (refusal === undefined && holdBackIfBlocked(turn, head, levels)) continue;
     if (state.isLocal(ticket.invocationId)) local.push(ticket.invocationId);
     if (refusal !== undefined) {
       refuseWaiting(turn, head, refusal);
@@ -155,7 +162,7 @@ function grantWaiting(turn: Turn, root: string): number {
     }
     dequeue(turn, head, "served");
     endTagBlock(turn, head.lane);
-    tickets.set(ticketName(ticket), takeRoom(turn, ticket, levels));
+    tickets.set(ticketName(ticket), takeCapacity(turn, ticket, levels));
     sendGrant(turn, ticket, turn.nowMs);
   }
   state.invocations.expect(local);
@@ -163,10 +170,10 @@ function grantWaiting(turn: Turn, root: string): number {
   return moves;
 }
 
-type Head = QueuePlace & QueuedTicket;
+type Head = QueuePosition & QueuedTicket;
 
-function nextHead(turn: Turn, lane: string): Head {
-  const head = headOf(turn.state, lane);
+function nextHead(turn: Turn, queue: string): Head {
+  const head = headOf(turn.state, queue);
   const levels = ruledLevels(turn.state.rules(), head.ticket.path);
   const deferred = findDeferredFirst(turn, head.ticket, levels);
   return deferred === undefined ? head : headOf(turn.state, deferred);
@@ -176,7 +183,7 @@ function nextHead(turn: Turn, lane: string): Head {
  * Holds back the first ticket of a queue if it cannot be granted, by setting a block or moving it
  * to a tagged queue. Returns false if the ticket may be granted.
  */
-function staysBehind(turn: Turn, head: Head, levels: readonly Level[]): boolean {
+function holdBackIfBlocked(turn: Turn, head: Head, levels: readonly LimitLevel[]): boolean {
   const block = findObstacle(turn, head.ticket, levels);
   if (block !== undefined && !isTagBlock(block)) {
     setBlock(turn, block);
@@ -193,44 +200,50 @@ function staysBehind(turn: Turn, head: Head, levels: readonly Level[]): boolean 
  * Returns the tag of a queue in which placeholders hold back earlier calls for the same next limit.
  * The ticket must not overtake those calls.
  */
-function findEarlierTag(turn: Turn, { ticket, lane }: Head, levels: readonly Level[]) {
-  if (ticket.nextLimit === undefined || readTag(lane) !== undefined) return undefined;
+function findEarlierTag(turn: Turn, { ticket, lane: queue }: Head, levels: readonly LimitLevel[]) {
+  if (ticket.nextLimit === undefined || readTag(queue) !== undefined) return undefined;
   return levels
     .map(({ depth }) => placeholderTag(depth, ticket))
-    .find((tag) => turn.state.limits.nodes.get(withTag(lane, tag)) !== undefined);
+    .find((tag) => turn.state.limits.nodes.get(withTag(queue, tag)) !== undefined);
 }
 
 /** Moves a ticket to the tagged queue. The ticket keeps its arrival time. */
 function moveAside(turn: Turn, head: Head, tag: string): void {
   const { ticket, sinceMs } = head;
   // Enqueue before dequeuing, so that the ticket's key keeps its position in the fair order.
-  const place = enqueue(turn, ticket, sinceMs, tag);
+  const position = enqueue(turn, ticket, sinceMs, tag);
   dequeue(turn, head, "removed");
   endTagBlock(turn, head.lane);
-  const row: HomeTicket = { ticket, place, sinceMs, pendingLevels: 0, probeLevels: 0 };
+  const row: CoordinatorTicket = {
+    ticket,
+    place: position,
+    sinceMs,
+    pendingLevels: 0,
+    probeLevels: 0,
+  };
   turn.state.limits.tickets.set(ticketName(ticket), row);
-  const { unit, count = 0 } = readTag(place.lane) ?? {};
+  const { unit, count = 0 } = readTag(position.lane) ?? {};
   if (unit !== undefined) sendReceipt(turn, ticket, { lacks: [unit, count] });
 }
 
 /**
  * Ends the block of a tagged queue. The ticket that caused it has left, and the next one may fit.
  */
-function endTagBlock({ state: { limits } }: Turn, lane: string): void {
-  const tag = readTag(lane);
+function endTagBlock({ state: { limits } }: Turn, queue: string): void {
+  const tag = readTag(queue);
   const name = tag && blockName(tag.path, tag.tag);
   if (name !== undefined && limits.blocks.get(name) !== undefined)
     limits.blocks.set(name, undefined);
 }
 
-function setBlock(turn: Turn, block: Block): void {
-  turn.state.limits.blocks.set(blockName(block.path, lackOf(block)), block);
+function setBlock(turn: Turn, block: LevelBlock): void {
+  turn.state.limits.blocks.set(blockName(block.path, shortageOf(block)), block);
 }
 
-function refuseWaiting(turn: Turn, placed: Placed, refusal: Refusal): void {
-  dequeue(turn, placed, "removed");
-  turn.state.limits.tickets.set(ticketName(placed.ticket), undefined);
-  sendRefusal(turn, placed.ticket, refusal);
+function refuseWaiting(turn: Turn, positioned: PositionedTicket, refusal: TicketRefusal): void {
+  dequeue(turn, positioned, "removed");
+  turn.state.limits.tickets.set(ticketName(positioned.ticket), undefined);
+  sendRefusal(turn, positioned.ticket, refusal);
 }
 
 export function sendGrant(
@@ -258,7 +271,7 @@ export function applyWakeLimits(turn: Turn, { idle }: CommandOf<"wake-limits">):
     else blocks.set(due.name, undefined);
   }
   expectGrants(turn.state, roots);
-  for (const path of expired) reopen(turn, path);
+  for (const path of expired) unblockPath(turn, path);
   let moves = 0;
   for (const path of roots) {
     if (moves < MOVES_MAX) moves += grantWaiting(turn, path);
@@ -272,11 +285,11 @@ export function applyWakeLimits(turn: Turn, { idle }: CommandOf<"wake-limits">):
 }
 
 /** Refuses the first ticket of a queue because it has waited too long, and returns its path. */
-function expireHead(turn: Turn, lane: string): string {
-  const path = pathOfNode(lane);
+function expireHead(turn: Turn, queue: string): string {
+  const path = pathOfNode(queue);
   const levels = ruledLevels(turn.state.rules(), path);
-  const head = headOf(turn.state, lane);
-  const refusal = capRefusal("max-wait", strictestWait(levels) as Level);
+  const head = headOf(turn.state, queue);
+  const refusal = capRefusal("max-wait", strictestWait(levels) as LimitLevel);
   const block = hasWaitRule(turn.state) ? findObstacle(turn, head.ticket, levels) : undefined;
   const resetMs = block?.tag === "budget" ? block.untilMs : undefined;
   const retryAfterMs = resetMs === undefined ? refusal.retryAfterMs : resetMs - turn.nowMs;

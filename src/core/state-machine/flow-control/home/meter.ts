@@ -6,11 +6,11 @@
  * one more period, in a sliding window of 100 slices. Grants are also paced, so that they spread
  * evenly over the period, apart from a burst. A budget is a plain sum for each calendar period.
  */
-import { type Budget, CALLS, type FlowLimits, type Rate, type Units } from "#core/model/index";
-import type { Block } from "../limit-tables.ts";
+import { type Budget, CALLS_UNIT, type FlowLimits, type Rate, type Units } from "#core/model/index";
+import type { LevelBlock } from "../limit-tables.ts";
 import type { Settlement } from "../tickets.ts";
-import { addUnits, bounded, countOf } from "../units.ts";
-import { afterGrant, type BackOff, isOver, opensAtMs } from "./back-off.ts";
+import { addUnits, clampCount, countOf } from "../units.ts";
+import { afterGrant, type BackOff, isBackOffOver, opensAtMs } from "./back-off.ts";
 import { periodEndMs } from "./calendar.ts";
 
 export interface Meter {
@@ -42,14 +42,14 @@ export interface BudgetUse {
 }
 
 /** A level's meter together with its limits and the current time. */
-export interface Reading {
+export interface MeterReading {
   readonly meter: Meter;
   readonly limits: FlowLimits;
   readonly nowMs: number;
 }
 
 /** The reason why a charge does not fit a level, and until when. */
-export type Shortage = Omit<Block, "path">;
+export type Shortage = Omit<LevelBlock, "path">;
 
 export const EMPTY_METER: Meter = { pending: [], rates: [], budgets: [], backOff: undefined };
 
@@ -58,7 +58,7 @@ const BURST_SHARE = 10;
 
 /** Returns the shortage that ends last, or undefined if the charge fits now. */
 export function findShortage(
-  reading: Reading,
+  reading: MeterReading,
   charge: Units,
   mayOverspend = false,
 ): Shortage | undefined {
@@ -81,7 +81,7 @@ export function findShortage(
 }
 
 /** Returns the first budget that cannot cover a charge in the current period. */
-export function findSpentBudget(reading: Reading, charge: Units): Budget | undefined {
+export function findSpentBudget(reading: MeterReading, charge: Units): Budget | undefined {
   return reading.limits.budgets.find(
     (budget) => useOfBudget(reading, budget).spent + neededOf(charge, budget) > budget.count,
   );
@@ -103,7 +103,7 @@ export function burstOf({ burst, count }: Rate): number {
 /**
  * Returns when a charge fits a rate, or infinity if it fits only after more starts are reported.
  */
-function fitsAtMs(reading: Reading, rate: Rate, charge: Units): number {
+function fitsAtMs(reading: MeterReading, rate: Rate, charge: Units): number {
   const { slices, paceMs } = useOfRate(reading, rate);
   const needed = neededOf(charge, rate);
   const burst = burstOf(rate);
@@ -118,13 +118,13 @@ function fitsAtMs(reading: Reading, rate: Rate, charge: Units): number {
 }
 
 /** Returns the units that count against a rate now, both pending and started. */
-export function usedOfRate(reading: Reading, rate: Rate): number {
+export function usedOfRate(reading: MeterReading, rate: Rate): number {
   let used = countOf(reading.meter.pending, rate.unit);
   for (const [, count] of useOfRate(reading, rate).slices) used += count;
   return used;
 }
 
-export function useOfRate({ meter, nowMs }: Reading, { unit, periodMs }: Rate): RateUse {
+export function useOfRate({ meter, nowMs }: MeterReading, { unit, periodMs }: Rate): RateUse {
   const use = meter.rates.find((each) => each.unit === unit && each.periodMs === periodMs);
   if (use === undefined) return { unit, periodMs, fromMs: nowMs, paceMs: 0, slices: [] };
   if ((use.slices[0]?.[0] ?? Number.POSITIVE_INFINITY) > nowMs) return use;
@@ -132,7 +132,7 @@ export function useOfRate({ meter, nowMs }: Reading, { unit, periodMs }: Rate): 
 }
 
 /** Returns the usage of a budget in its current period. */
-export function useOfBudget({ meter, nowMs }: Reading, budget: Budget): BudgetUse {
+export function useOfBudget({ meter, nowMs }: MeterReading, budget: Budget): BudgetUse {
   const { unit, per } = budget;
   const use = meter.budgets.find((each) => each.unit === unit && each.per === per);
   if (use !== undefined && nowMs < use.untilMs) return use;
@@ -140,12 +140,16 @@ export function useOfBudget({ meter, nowMs }: Reading, budget: Budget): BudgetUs
 }
 
 /** Returns the level's back-off, or undefined if it is not backing off. */
-export function backOffOf({ meter: { backOff }, limits, nowMs }: Reading): BackOff | undefined {
+export function backOffOf({
+  meter: { backOff },
+  limits,
+  nowMs,
+}: MeterReading): BackOff | undefined {
   if (backOff === undefined || limits.backOffOn.length === 0) return undefined;
-  return isOver(backOff, nowMs) ? undefined : backOff;
+  return isBackOffOver(backOff, nowMs) ? undefined : backOff;
 }
 
-export function withGrant(reading: Reading, charge: Units): Meter {
+export function withGrant(reading: MeterReading, charge: Units): Meter {
   const { meter, limits, nowMs } = reading;
   const backOff = backOffOf(reading);
   return {
@@ -155,7 +159,7 @@ export function withGrant(reading: Reading, charge: Units): Meter {
     ),
     budgets: limits.budgets.map((budget) => {
       const use = useOfBudget(reading, budget);
-      return { ...use, spent: bounded(use.spent + countOf(charge, budget.unit)) };
+      return { ...use, spent: clampCount(use.spent + countOf(charge, budget.unit)) };
     }),
     backOff: backOff && afterGrant(backOff, nowMs),
   };
@@ -178,7 +182,7 @@ interface Amount {
 /**
  * Records that a granted charge has started. It stops counting against rates one period from now.
  */
-export function withStart(reading: Reading, charge: Units): Meter {
+export function withStart(reading: MeterReading, charge: Units): Meter {
   const { meter, limits, nowMs } = reading;
   const rates = limits.rates.map((rate) =>
     taken(useOfRate(reading, rate), { count: countOf(charge, rate.unit), nowMs }),
@@ -194,20 +198,20 @@ function taken(use: RateUse, { count, nowMs }: Amount): RateUse {
   // A new leader's clock may be behind, so the last slice may end later than the computed one.
   const slices =
     last !== undefined && last[0] >= returnsAtMs
-      ? use.slices.with(-1, [last[0], bounded(last[1] + count)])
+      ? use.slices.with(-1, [last[0], clampCount(last[1] + count)])
       : [...use.slices, [returnsAtMs, count] as const];
   return { ...use, slices };
 }
 
 /** Refunds a granted charge that has never started. */
-export function withoutGrant(reading: Reading, charge: Units, grantedMs: number): Meter {
+export function withoutGrant(reading: MeterReading, charge: Units, grantedMs: number): Meter {
   const used = charge.map(([unit]) => [unit, 0] as const);
   const budgets = settledBudgets(reading, { grantedMs, reserved: charge, used });
   return { ...reading.meter, pending: addUnits(reading.meter.pending, charge, -1), budgets };
 }
 
 /** Reverts the pacing delay that a charge has caused, so that the next charge need not wait. */
-export function withoutPace(reading: Reading, charge: Units, grantedMs: number): Meter {
+export function withoutPace(reading: MeterReading, charge: Units, grantedMs: number): Meter {
   const { meter, limits, nowMs } = reading;
   const rates = limits.rates.map((rate) => {
     const use = useOfRate(reading, rate);
@@ -217,12 +221,12 @@ export function withoutPace(reading: Reading, charge: Units, grantedMs: number):
   return { ...meter, rates };
 }
 
-export function withSettlement(reading: Reading, settlement: Settlement): Meter {
+export function withSettlement(reading: MeterReading, settlement: Settlement): Meter {
   const { meter, limits, nowMs } = reading;
   const rates = limits.rates.map((rate) => {
     const use = useOfRate(reading, rate);
     // A call counts against the rate whatever its outcome.
-    const count = rate.unit === CALLS ? 0 : differenceOf(settlement, rate.unit);
+    const count = rate.unit === CALLS_UNIT ? 0 : differenceOf(settlement, rate.unit);
     if (count > 0) return paced(taken(use, { count, nowMs }), rate, { count, nowMs });
     const earliestMs = settlement.grantedMs + rate.periodMs;
     if (count === 0 || settlement.grantedMs < use.fromMs || earliestMs <= nowMs) return use;
@@ -246,11 +250,11 @@ function returned(use: RateUse, count: number, earliestMs: number): RateUse {
 }
 
 /** Applies a settlement to the budgets that are still in the period of its grant. */
-function settledBudgets({ meter }: Reading, settlement: Settlement): readonly BudgetUse[] {
+function settledBudgets({ meter }: MeterReading, settlement: Settlement): readonly BudgetUse[] {
   return meter.budgets.map((use) =>
     settlement.grantedMs < use.fromMs
       ? use
-      : { ...use, spent: bounded(use.spent + differenceOf(settlement, use.unit)) },
+      : { ...use, spent: clampCount(use.spent + differenceOf(settlement, use.unit)) },
   );
 }
 
@@ -264,6 +268,6 @@ export function isIdle({ pending, rates, budgets, backOff }: Meter, nowMs: numbe
     pending.length === 0 &&
     rates.every(({ paceMs, slices }) => Math.max(paceMs, slices.at(-1)?.[0] ?? 0) <= nowMs) &&
     budgets.every(({ untilMs }) => untilMs <= nowMs) &&
-    (backOff === undefined || isOver(backOff, nowMs))
+    (backOff === undefined || isBackOffOver(backOff, nowMs))
   );
 }

@@ -7,17 +7,17 @@
  */
 import type { Budget, Units } from "#core/model/index";
 import type { Turn } from "../../turn.ts";
-import { type Level, ruledLevels } from "../levels.ts";
-import { type Block, blockName } from "../limit-tables.ts";
+import { type LimitLevel, ruledLevels } from "../levels.ts";
+import { blockName, type LevelBlock } from "../limit-tables.ts";
 import { hasLevel, levelsOf, type Ticket } from "../tickets.ts";
 import { countOf } from "../units.ts";
 import { hasWaitRule } from "../wait-rule.ts";
 import { deferralTag, placeholderTag, readTag, splitCost } from "./lane-names.ts";
-import { findSpentBudget, neededOf, type Reading, useOfBudget } from "./meter.ts";
+import { findSpentBudget, type MeterReading, neededOf, useOfBudget } from "./meter.ts";
 import { findBlock, readingOf } from "./room.ts";
 import { headOf } from "./turns.ts";
 
-type Moment = Pick<Turn, "state" | "nowMs">;
+type StateAtTime = Pick<Turn, "state" | "nowMs">;
 
 /**
  * Deferred costs are rounded to this many steps of a budget, which bounds a key's deferred queues.
@@ -26,10 +26,10 @@ const BUDGET_STEPS = 100;
 
 /** Returns the block that keeps a ticket waiting, or undefined if the ticket fits. */
 export function findObstacle(
-  turn: Moment,
+  turn: StateAtTime,
   ticket: Ticket,
-  levels: readonly Level[],
-): Block | undefined {
+  levels: readonly LimitLevel[],
+): LevelBlock | undefined {
   if (!hasWaitRule(turn.state)) return findBlock(turn, ticket, levels);
   return (
     findBudgetBlock(turn, ticket, levels) ??
@@ -39,10 +39,10 @@ export function findObstacle(
 }
 
 function findBudgetBlock(
-  turn: Moment,
+  turn: StateAtTime,
   { charge, mayOverspend }: Ticket,
-  levels: readonly Level[],
-): Block | undefined {
+  levels: readonly LimitLevel[],
+): LevelBlock | undefined {
   if (charge.length === 0 || mayOverspend === true) return undefined;
   for (const level of levels.toReversed()) {
     if (level.limits.budgets.length === 0) continue;
@@ -59,15 +59,15 @@ function findBudgetBlock(
   return undefined;
 }
 
-function leftOf(reading: Reading, budget: Budget): number {
+function leftOf(reading: MeterReading, budget: Budget): number {
   return budget.count - useOfBudget(reading, budget).spent;
 }
 
 function findPlaceholderBlock(
-  turn: Moment,
+  turn: StateAtTime,
   ticket: Ticket,
-  levels: readonly Level[],
-): Block | undefined {
+  levels: readonly LimitLevel[],
+): LevelBlock | undefined {
   if (ticket.nextLimit === undefined) return undefined;
   for (const level of levels.toReversed()) {
     const { path, depth } = level;
@@ -84,7 +84,7 @@ function findPlaceholderBlock(
 }
 
 /** Returns the minimum costs for which the placeholders of deferred calls count, cheapest first. */
-function minCostsAt({ state }: Moment, name: string): readonly Units[number][] {
+function minCostsAt({ state }: StateAtTime, name: string): readonly Units[number][] {
   return state.flow
     .costedPlaceholders(name)
     .toSorted()
@@ -93,7 +93,11 @@ function minCostsAt({ state }: Moment, name: string): readonly Units[number][] {
 }
 
 /** Returns whether slots and placeholders together fill a level for the tickets with this tag. */
-function isFilled({ state: { flow } }: Moment, { path, rule }: Level, tag: string): boolean {
+function isFilled(
+  { state: { flow } }: StateAtTime,
+  { path, rule }: LimitLevel,
+  tag: string,
+): boolean {
   const [common, [unit, cost] = ["", 0]] = splitCost(blockName(path, tag));
   let taken = flow.slotsInUse(path) + flow.slotsInUse(common);
   for (const name of flow.costedPlaceholders(common)) {
@@ -104,8 +108,11 @@ function isFilled({ state: { flow } }: Moment, { path, rule }: Level, tag: strin
 }
 
 /** Returns whether a tag's block still applies. Ending it needlessly would touch all its queues. */
-export function stillBlocks(turn: Moment, { path, tag = "", unit, needs }: Block): boolean {
-  const level = ruledLevels(turn.state.rules(), path).at(-1) as Level;
+export function stillBlocks(
+  turn: StateAtTime,
+  { path, tag = "", unit, needs }: LevelBlock,
+): boolean {
+  const level = ruledLevels(turn.state.rules(), path).at(-1) as LimitLevel;
   if (needs === undefined) return isFilled(turn, level, tag);
   const reading = readingOf(turn, level);
   return level.limits.budgets.some((each) => each.unit === unit && leftOf(reading, each) < needs);
@@ -117,26 +124,26 @@ export function stillBlocks(turn: Moment, { path, tag = "", unit, needs }: Block
  * ticket could make it wait for another period.
  */
 export function findDeferredFirst(
-  turn: Moment,
+  turn: StateAtTime,
   ticket: Ticket,
-  levels: readonly Level[],
+  levels: readonly LimitLevel[],
 ): string | undefined {
   if (ticket.charge.length === 0) return undefined;
   const { state } = turn;
   for (const level of levels) {
     const { budgets } = level.limits;
-    const lane = budgets.length > 0 ? state.limits.order.oldestDeferred(level.path) : undefined;
-    if (lane === undefined) continue;
+    const queue = budgets.length > 0 ? state.limits.order.oldestDeferred(level.path) : undefined;
+    if (queue === undefined) continue;
     const reading = readingOf(turn, level);
-    const unit = readTag(lane)?.unit;
+    const unit = readTag(queue)?.unit;
     if (!budgets.some((each) => each.unit === unit && leftOf(reading, each) === each.count))
       continue;
-    const first = headOf(state, lane).ticket;
+    const first = headOf(state, queue).ticket;
     const block = findObstacle(turn, first, ruledLevels(state.rules(), first.path));
     // A block on a shared rate also stops `ticket`, so the deferred ticket stays first. Other
     // blocks would not stop it.
     const isShared = block?.cause === "rate" && levelsOf(ticket.path).includes(block.path);
-    if (block === undefined || isShared) return lane;
+    if (block === undefined || isShared) return queue;
   }
   return undefined;
 }

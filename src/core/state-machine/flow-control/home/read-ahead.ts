@@ -5,25 +5,25 @@
 import type { OutboxMessage } from "../../outbox-message.ts";
 import type { PartitionState } from "../../partition-state.ts";
 import { ruledLevels } from "../levels.ts";
-import { type LimitTables, placeName, ticketName } from "../limit-tables.ts";
+import { type LimitTables, queuedTicketName, ticketName } from "../limit-tables.ts";
 import { levelsOf, rootOf } from "../tickets.ts";
 import { pathOfNode } from "./lane-names.ts";
 
 /** Returns the names of the queued tickets and the meters that a limit's next grants will read. */
-export function comingRows(
+export function upcomingRows(
   { order, nodes }: Pick<LimitTables, "order" | "nodes">,
   root: string,
   count: number,
-): { readonly places: readonly string[]; readonly paths: readonly string[] } {
-  const lanes = order.comingLanes(root, count);
+): { readonly ticketNames: readonly string[]; readonly paths: readonly string[] } {
+  const queues = order.upcomingQueues(root, count);
   // A grant also reads the next ticket in its queue.
-  const depth = Math.ceil(count / lanes.length) + 1;
-  const places = lanes.flatMap((name) => {
+  const depth = Math.ceil(count / queues.length) + 1;
+  const ticketNames = queues.flatMap((name) => {
     const { first = 0, last = 0 } = nodes.get(name)?.lane ?? {};
     const length = Math.min(depth, last - first + 1);
-    return Array.from({ length }, (_, ahead) => placeName(name, first + ahead));
+    return Array.from({ length }, (_, ahead) => queuedTicketName(name, first + ahead));
   });
-  return { places, paths: lanes.flatMap((name) => levelsOf(pathOfNode(name))) };
+  return { ticketNames, paths: queues.flatMap((name) => levelsOf(pathOfNode(name))) };
 }
 
 /**
@@ -32,9 +32,9 @@ export function comingRows(
  */
 export function expectGrants({ limits }: PartitionState, roots: ReadonlySet<string>): void {
   if (roots.size < 2) return;
-  const coming = Array.from(roots, (root) => comingRows(limits, root, 1));
-  limits.queued.expect(coming.flatMap(({ places }) => places));
-  limits.meters.expect(coming.flatMap(({ paths }) => paths));
+  const upcoming = Array.from(roots, (root) => upcomingRows(limits, root, 1));
+  limits.queued.expect(upcoming.flatMap(({ ticketNames }) => ticketNames));
+  limits.meters.expect(upcoming.flatMap(({ paths }) => paths));
 }
 
 export function expectTicketRows(
@@ -50,7 +50,7 @@ export function expectTicketRows(
     if (message.kind === "ask-ticket" && message.isRepeated) names.push(ticketName(message.ticket));
     if (message.kind === "report-ticket") paths.add(message.path);
     if (message.kind === "report-ticket") names.push(ticketName(message));
-    if (ANSWERS.includes(message.kind) && "targetId" in message) ids.push(message.targetId);
+    if (RESPONSE_KINDS.includes(message.kind) && "targetId" in message) ids.push(message.targetId);
   }
   const levels = [...paths].flatMap((path) => ruledLevels(state.rules(), path));
   state.limits.claims.expect(ids);
@@ -59,4 +59,4 @@ export function expectTicketRows(
   expectGrants(state, new Set(Array.from(paths, rootOf)));
 }
 
-const ANSWERS: readonly string[] = ["grant-ticket", "queue-ticket", "refuse-ticket"];
+const RESPONSE_KINDS: readonly string[] = ["grant-ticket", "queue-ticket", "refuse-ticket"];

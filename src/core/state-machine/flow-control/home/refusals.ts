@@ -1,16 +1,16 @@
 /** Decides when a coordinator refuses a ticket, and builds the error messages. */
-import { CALLS, type InvocationRequest, UNREADABLE_COST, type Units } from "#core/model/index";
+import { CALLS_UNIT, type InvocationRequest, UNREADABLE_COST, type Units } from "#core/model/index";
 import type { PartitionRule } from "../../command.ts";
 import { send, sendLater } from "../../messages.ts";
 import type { Turn } from "../../turn.ts";
-import { type Level, ruledLevels } from "../levels.ts";
+import { type LimitLevel, ruledLevels } from "../levels.ts";
 import { ownPaths } from "../ticket-plan.ts";
 import type { RefusalCause, Ticket } from "../tickets.ts";
 import { countOf } from "../units.ts";
 import { findSpentBudget, useOfBudget } from "./meter.ts";
 import { readingOf } from "./room.ts";
 
-export interface Refusal {
+export interface TicketRefusal {
   readonly cause: RefusalCause;
   /** The pattern of the rule that refuses. */
   readonly rule: string;
@@ -32,8 +32,8 @@ const CHAIN_MAX = 256;
 export function findRefusal(
   turn: Turn,
   ticket: Ticket,
-  levels: readonly Level[],
-): Refusal | undefined {
+  levels: readonly LimitLevel[],
+): TicketRefusal | undefined {
   if (ticket.kind !== "new" || ticket.charge.length === 0) return undefined;
   for (const level of levels) {
     if (!level.isMetered) continue;
@@ -57,7 +57,7 @@ export function findExcessiveCost(
   return undefined;
 }
 
-function findExcess(charge: Units, level: Level): Refusal | undefined {
+function findExcess(charge: Units, level: LimitLevel): TicketRefusal | undefined {
   const { rates, budgets } = level.limits;
   const small = [...rates, ...budgets].find(({ unit, count }) => countOf(charge, unit) > count);
   if (small === undefined) return undefined;
@@ -72,7 +72,7 @@ function findExcess(charge: Units, level: Level): Refusal | undefined {
   return { cause: "cost", rule: patternOf(level), message, retryAfterMs: 0 };
 }
 
-function findSpent(turn: Turn, ticket: Ticket, level: Level): Refusal | undefined {
+function findSpent(turn: Turn, ticket: Ticket, level: LimitLevel): TicketRefusal | undefined {
   if (level.limits.refusesWhenSpent !== true && ticket.refusesWhenSpent !== true) return undefined;
   const reading = readingOf(turn, level);
   const budget = findSpentBudget(reading, ticket.charge);
@@ -84,14 +84,17 @@ function findSpent(turn: Turn, ticket: Ticket, level: Level): Refusal | undefine
 }
 
 /** Builds the refusal for a level whose queue is full, or for a ticket that has waited too long. */
-export function capRefusal(cause: "max-waiting" | "dropped" | "max-wait", level: Level): Refusal {
+export function capRefusal(
+  cause: "max-waiting" | "dropped" | "max-wait",
+  level: LimitLevel,
+): TicketRefusal {
   const { maxWaiting, maxWaitMs, rates } = level.limits;
   const messages = {
     "max-waiting": `The queue of ${nameOf(level)} is full: at most ${maxWaiting} may wait`,
     dropped: `The call was the oldest of more than ${maxWaiting} that waited for ${nameOf(level)}`,
     "max-wait": `The call has waited ${maxWaitMs} ms for ${nameOf(level)}, which allows no more`,
   };
-  const rate = rates.find(({ unit }) => unit === CALLS);
+  const rate = rates.find(({ unit }) => unit === CALLS_UNIT);
   const intervalMs = rate === undefined ? 0 : Math.ceil(rate.periodMs / rate.count);
   return {
     cause,
@@ -101,15 +104,19 @@ export function capRefusal(cause: "max-waiting" | "dropped" | "max-wait", level:
   };
 }
 
-function patternOf({ rule }: Level): string {
+function patternOf({ rule }: LimitLevel): string {
   return rule?.pattern ?? "";
 }
 
-function nameOf({ path, rule }: Level): string {
+function nameOf({ path, rule }: LimitLevel): string {
   return `the limit "${path}" (rule "${rule?.pattern}")`;
 }
 
-export function sendRefusal(turn: Turn, { invocationId, number }: Ticket, refusal: Refusal): void {
+export function sendRefusal(
+  turn: Turn,
+  { invocationId, number }: Ticket,
+  refusal: TicketRefusal,
+): void {
   const { rule, ...answer } = refusal;
   const { cause, message } = answer;
   turn.effects.push({ kind: "limit-refused", refusedId: invocationId, rule, cause, message });

@@ -1,7 +1,7 @@
 /** Checks whether a ticket fits its levels, and takes and frees their slots and units. */
 import type { Turn } from "../../turn.ts";
-import { type Level, ruledLevels } from "../levels.ts";
-import { type Block, blockName, type HomeTicket, ticketName } from "../limit-tables.ts";
+import { type LimitLevel, ruledLevels } from "../levels.ts";
+import { blockName, type CoordinatorTicket, type LevelBlock, ticketName } from "../limit-tables.ts";
 import { hasLevel, type Ticket, type TicketMessageOf } from "../tickets.ts";
 import { hasWaitRule } from "../wait-rule.ts";
 import { afterProbe, afterRejection } from "./back-off.ts";
@@ -12,7 +12,7 @@ import {
   findShortage,
   isIdle,
   type Meter,
-  type Reading,
+  type MeterReading,
   withGrant,
   withoutGrant,
   withoutPace,
@@ -27,8 +27,8 @@ const WAKE_MS = 10;
 
 export function readingOf(
   { state, nowMs }: Pick<Turn, "state" | "nowMs">,
-  { path, limits }: Level,
-): Reading {
+  { path, limits }: LimitLevel,
+): MeterReading {
   return { meter: state.limits.meters.get(path) ?? EMPTY_METER, limits, nowMs };
 }
 
@@ -38,8 +38,8 @@ export function readingOf(
 export function findBlock(
   turn: Pick<Turn, "state" | "nowMs">,
   { slotLevels, charge, mayOverspend }: Ticket,
-  levels: readonly Level[],
-): Block | undefined {
+  levels: readonly LimitLevel[],
+): LevelBlock | undefined {
   for (const level of levels.toReversed()) {
     const { path, depth, rule } = level;
     const isCharged = level.isMetered && charge.length > 0;
@@ -57,7 +57,11 @@ export function findBlock(
 }
 
 /** Takes the slots and units that a ticket needs, and returns its row as granted. */
-export function takeRoom(turn: Turn, ticket: Ticket, levels: readonly Level[]): HomeTicket {
+export function takeCapacity(
+  turn: Turn,
+  ticket: Ticket,
+  levels: readonly LimitLevel[],
+): CoordinatorTicket {
   const { limits } = turn.state;
   let pendingLevels = 0;
   let probeLevels = 0;
@@ -74,7 +78,12 @@ export function takeRoom(turn: Turn, ticket: Ticket, levels: readonly Level[]): 
 }
 
 /** Changes a level's count of slots in use. Placeholders have a separate count for each tag. */
-function countSlot({ state: { flow } }: Turn, ticket: Ticket, level: Level, count: 1 | -1): void {
+function countSlot(
+  { state: { flow } }: Turn,
+  ticket: Ticket,
+  level: LimitLevel,
+  count: 1 | -1,
+): void {
   const { path, depth } = level;
   if (!hasLevel(ticket.slotLevels, depth)) return;
   const tag = ticket.isPlaceholder && placeholderTag(depth, ticket, ticket.minCost);
@@ -87,7 +96,11 @@ function countSlot({ state: { flow } }: Turn, ticket: Ticket, level: Level, coun
  *
  * @param granted undefined if the ticket has ended before, or was never granted
  */
-export function returnRoom(turn: Turn, report: Report, granted: HomeTicket | undefined): void {
+export function freeCapacity(
+  turn: Turn,
+  report: Report,
+  granted: CoordinatorTicket | undefined,
+): void {
   const { limits } = turn.state;
   for (const level of ruledLevels(turn.state.rules(), report.path)) {
     const { path, depth } = level;
@@ -96,7 +109,7 @@ export function returnRoom(turn: Turn, report: Report, granted: HomeTicket | und
     const before = readingOf(turn, level);
     let { meter } = before;
     if (hasLevel(granted?.pendingLevels ?? 0, depth)) {
-      meter = afterStart(turn, before, report, granted as HomeTicket);
+      meter = afterStart(turn, before, report, granted as CoordinatorTicket);
     }
     for (const settlement of report.settlements) {
       meter = withSettlement({ ...before, meter }, settlement);
@@ -111,7 +124,12 @@ export function returnRoom(turn: Turn, report: Report, granted: HomeTicket | und
   limits.tickets.set(ticketName(report), row);
 }
 
-function afterStart(turn: Turn, reading: Reading, report: Report, granted: HomeTicket): Meter {
+function afterStart(
+  turn: Turn,
+  reading: MeterReading,
+  report: Report,
+  granted: CoordinatorTicket,
+): Meter {
   const { charge } = granted.ticket;
   if (report.hasStarted) return withStart(reading, charge);
   const meter = withoutGrant(reading, charge, granted.sinceMs);
@@ -120,7 +138,12 @@ function afterStart(turn: Turn, reading: Reading, report: Report, granted: HomeT
   return isUnused ? withoutPace({ ...reading, meter }, charge, granted.sinceMs) : meter;
 }
 
-function afterOutcome(reading: Reading, report: Report, granted: HomeTicket, depth: number): Meter {
+function afterOutcome(
+  reading: MeterReading,
+  report: Report,
+  granted: CoordinatorTicket,
+  depth: number,
+): Meter {
   const { meter, limits, nowMs } = reading;
   const { outcome, ends } = report;
   const backOff = backOffOf(reading);

@@ -1,14 +1,14 @@
 import { IndexedHeap } from "#base/heap";
 import {
-  type Block,
   blockName,
+  type FairQueueNode,
+  type FairQueueOrder,
   isTagBlock,
-  lackOf,
-  type TurnNode,
-  type TurnOrder,
+  type LevelBlock,
+  shortageOf,
 } from "../limit-tables.ts";
 import { hasLevel, levelsOf } from "../tickets.ts";
-import { isNewLane, OWN, pathOfNode, readClass, readTag } from "./lane-names.ts";
+import { isRefusableQueue, PATH_END_MARK, pathOfNode, readClass, readTag } from "./lane-names.ts";
 
 interface Entry {
   readonly name: string;
@@ -18,7 +18,7 @@ interface Entry {
   /** The names of the blocks that skip this entry. */
   readonly blockNames: readonly string[];
   /** Undefined while only the entry's descendants have a row. */
-  row: TurnNode | undefined;
+  row: FairQueueNode | undefined;
   childCount: number;
   /** The children that have a waiting ticket which no block skips. */
   open: IndexedHeap<Entry> | undefined;
@@ -37,7 +37,7 @@ interface Due {
  *
  * The index has an entry for each node, and none for tickets. Rows may be set in any order.
  */
-export class TurnIndex implements TurnOrder {
+export class FairQueueIndex implements FairQueueOrder {
   readonly #entries = new Map<string, Entry>();
   /** The entries of each level, one for each class. */
   readonly #byPath = new Map<string, Entry[]>();
@@ -57,23 +57,23 @@ export class TurnIndex implements TurnOrder {
     return this.#byDue.first;
   }
 
-  nextLane(root: string): string | undefined {
+  nextQueue(root: string): string | undefined {
     let entry = this.#entries.get(root);
     while (entry !== undefined && entry.row?.lane === undefined) entry = entry.open?.first;
     return entry?.name;
   }
 
-  comingLanes(root: string, countMax: number): readonly string[] {
-    const lanes: string[] = [];
+  upcomingQueues(root: string, countMax: number): readonly string[] {
+    const queues: string[] = [];
     const visit = (entry: Entry, most: number): void => {
-      if (entry.row?.lane !== undefined) lanes.push(entry.name);
+      if (entry.row?.lane !== undefined) queues.push(entry.name);
       for (const child of inOrder(entry.open?.items ?? [])) {
-        if (lanes.length >= most) return;
+        if (queues.length >= most) return;
         visit(child, most);
       }
     };
-    for (const ofClass of this.#byPath.get(root) ?? []) visit(ofClass, lanes.length + countMax);
-    return lanes;
+    for (const ofClass of this.#byPath.get(root) ?? []) visit(ofClass, queues.length + countMax);
+    return queues;
   }
 
   waitingAt(path: string): number {
@@ -82,7 +82,7 @@ export class TurnIndex implements TurnOrder {
     return count;
   }
 
-  oldestLane(path: string): string | undefined {
+  oldestQueue(path: string): string | undefined {
     return this.#byAge.get(path)?.first?.name;
   }
 
@@ -94,11 +94,11 @@ export class TurnIndex implements TurnOrder {
     return [...(this.#tagBlocks.get(path) ?? [])];
   }
 
-  hasTaggedLane(name: string): boolean {
+  hasTaggedQueue(name: string): boolean {
     return this.#byTag.has(name);
   }
 
-  setNode(name: string, row: TurnNode | undefined): void {
+  setNode(name: string, row: FairQueueNode | undefined): void {
     const entry = this.#entryOf(name);
     const before = entry.row;
     const changesAge = before?.lane?.sinceMs !== row?.lane?.sinceMs;
@@ -114,12 +114,12 @@ export class TurnIndex implements TurnOrder {
     if (row === undefined) this.#prune(entry);
   }
 
-  setBlock(name: string, block: Block | undefined, before: Block | undefined): void {
+  setBlock(name: string, block: LevelBlock | undefined, before: LevelBlock | undefined): void {
     if (block === undefined) this.#blocked.delete(name);
     else this.#blocked.add(name);
     this.#setDue(name, block?.untilMs);
     const changed = block === undefined || before === undefined ? (block ?? before) : undefined;
-    if (changed === undefined || lackOf(changed) === "work") return;
+    if (changed === undefined || shortageOf(changed) === "work") return;
     const hasTag = isTagBlock(changed);
     if (hasTag) setMember(this.#tagBlocks, changed.path, name, block !== undefined);
     const entries = hasTag ? this.#byTag.get(name) : this.#byPath.get(changed.path);
@@ -148,7 +148,8 @@ export class TurnIndex implements TurnOrder {
     const end = name.lastIndexOf("/");
     const above = end < 0 ? undefined : this.#entryOf(name.slice(0, end));
     const components = name.split("/");
-    const path = above === undefined || components.includes(OWN) ? undefined : pathOfNode(name);
+    const path =
+      above === undefined || components.includes(PATH_END_MARK) ? undefined : pathOfNode(name);
     const blockNames = path === undefined ? tagBlocksOf(name) : blockNamesOf(path, components);
     const entry = { name, above, path, blockNames, ...WITHOUT_ROW };
     if (path === undefined)
@@ -175,19 +176,19 @@ export class TurnIndex implements TurnOrder {
     this.#prune(above);
   }
 
-  #noteAge(lane: Entry): void {
-    for (const path of ageKeysOf(lane.name)) {
-      const lanes = this.#byAge.get(path) ?? new IndexedHeap(isOlder);
-      this.#byAge.set(path, lanes);
-      lanes.add(lane);
+  #noteAge(queue: Entry): void {
+    for (const path of ageKeysOf(queue.name)) {
+      const queues = this.#byAge.get(path) ?? new IndexedHeap(isOlder);
+      this.#byAge.set(path, queues);
+      queues.add(queue);
     }
   }
 
-  #forgetAge(lane: Entry): void {
-    for (const path of ageKeysOf(lane.name)) {
-      const lanes = this.#byAge.get(path);
-      lanes?.delete(lane);
-      if (lanes?.size === 0) this.#byAge.delete(path);
+  #forgetAge(queue: Entry): void {
+    for (const path of ageKeysOf(queue.name)) {
+      const queues = this.#byAge.get(path);
+      queues?.delete(queue);
+      if (queues?.size === 0) this.#byAge.delete(path);
     }
   }
 
@@ -210,10 +211,10 @@ const DEFERRED = "deferred";
  * Returns a queue's keys in `#byAge`. A queue of new tickets is listed at each of its levels, and a
  * deferred queue at the level of its budget.
  */
-function ageKeysOf(lane: string): readonly string[] {
-  const tag = readTag(lane);
+function ageKeysOf(queue: string): readonly string[] {
+  const tag = readTag(queue);
   return [
-    ...(isNewLane(lane) ? levelsOf(pathOfNode(lane)) : []),
+    ...(isRefusableQueue(queue) ? levelsOf(pathOfNode(queue)) : []),
     ...(tag?.unit === undefined ? [] : [blockName(tag.path, DEFERRED)]),
   ];
 }
@@ -253,8 +254,8 @@ function* inOrder(items: readonly Entry[]): Iterable<Entry> {
 }
 
 function isBefore(left: Entry, right: Entry): boolean {
-  const one = left.row as TurnNode;
-  const other = right.row as TurnNode;
+  const one = left.row as FairQueueNode;
+  const other = right.row as FairQueueNode;
   return one.turn === other.turn ? one.sequence < other.sequence : one.turn < other.turn;
 }
 

@@ -9,17 +9,17 @@ import { PRIORITIES } from "#core/model/index";
 import type { PartitionRule } from "../../command.ts";
 import type { PartitionState } from "../../partition-state.ts";
 import type { Turn } from "../../turn.ts";
-import { type Level, ruledLevels } from "../levels.ts";
+import { type LimitLevel, ruledLevels } from "../levels.ts";
 import {
-  type Lane,
-  placeName,
+  type FairQueueNode,
   type QueuedTicket,
-  type QueuePlace,
-  type TurnNode,
+  type QueuePosition,
+  queuedTicketName,
+  type TicketQueue,
 } from "../limit-tables.ts";
 import { ALL_LEVELS, levelsOf, type Ticket } from "../tickets.ts";
 import { countOf } from "../units.ts";
-import { isNewLane, laneName, pathOfNode, type TicketClass } from "./lane-names.ts";
+import { isRefusableQueue, pathOfNode, queueName, type TicketClass } from "./lane-names.ts";
 
 /** Each priority has this many times the weight of the next lower priority. */
 const PRIORITY_FACTOR = 10;
@@ -30,15 +30,20 @@ const PRIORITY_FACTOR = 10;
 export const AGAIN_WEIGHT = 1_000;
 
 /** Appends a ticket to its queue, or to the tagged queue if `tag` is given. */
-export function enqueue(turn: Turn, ticket: Ticket, sinceMs: number, tag?: string): QueuePlace {
+export function enqueue(turn: Turn, ticket: Ticket, sinceMs: number, tag?: string): QueuePosition {
   const { nodes, queued } = turn.state.limits;
   const levels = ruledLevels(turn.state.rules(), ticket.path);
-  const name = laneName(ticket, needsUnits(ticket, levels), tag);
+  const name = queueName(ticket, needsUnits(ticket, levels), tag);
   const steps = stepsOf(ticket, levels);
   const before = nodes.get(name)?.lane;
   const number = (before?.last ?? 0) + 1;
-  const lane = before ? { ...before, last: number } : laneOf(turn, name, { number, sinceMs });
-  queued.set(placeName(name, number), { ticket, sinceMs, before: number - 1, after: number + 1 });
+  const queue = before ? { ...before, last: number } : newQueue(turn, name, { number, sinceMs });
+  queued.set(queuedTicketName(name, number), {
+    ticket,
+    sinceMs,
+    before: number - 1,
+    after: number + 1,
+  });
   let present = 0;
   for (const [depth, each] of levelsOf(name).entries()) {
     const node = nodes.get(each) ?? {
@@ -47,30 +52,38 @@ export function enqueue(turn: Turn, ticket: Ticket, sinceMs: number, tag?: strin
       present: 0,
       sequence: turn.state.nextSequence(),
     };
-    nodes.set(each, { ...node, waiting: node.waiting + 1, lane: each === name ? lane : undefined });
+    nodes.set(each, {
+      ...node,
+      waiting: node.waiting + 1,
+      lane: each === name ? queue : undefined,
+    });
     present = node.present;
   }
   return { lane: name, number };
 }
 
 /** Returns the first ticket of a queue. */
-export function headOf({ limits }: PartitionState, lane: string): QueuePlace & QueuedTicket {
-  const number = assertPresent(limits.nodes.get(lane)?.lane, "a lane has a row").first;
-  return { lane, number, ...queuedAt(limits, lane, number) };
+export function headOf({ limits }: PartitionState, queue: string): QueuePosition & QueuedTicket {
+  const number = assertPresent(limits.nodes.get(queue)?.lane, "a lane has a row").first;
+  return { lane: queue, number, ...queuedAt(limits, queue, number) };
 }
 
 /** Removes a ticket from its queue. Only a `served` ticket advances the virtual times. */
-export function dequeue(turn: Turn, place: QueuePlace, how: "served" | "removed"): void {
+export function dequeue(turn: Turn, position: QueuePosition, how: "served" | "removed"): void {
   const { limits } = turn.state;
-  const { ticket } = queuedAt(limits, place.lane, place.number);
-  const lane = unlink(turn, place);
-  const names = levelsOf(place.lane);
+  const { ticket } = queuedAt(limits, position.lane, position.number);
+  const queue = unlink(turn, position);
+  const names = levelsOf(position.lane);
   const rows = names.map((name) => assertPresent(limits.nodes.get(name), "a node has a row"));
   const steps = how === "served" && stepsOf(ticket, ruledLevels(turn.state.rules(), ticket.path));
   const sequence = steps ? turn.state.nextSequence() : 0;
   for (const [depth, name] of names.entries()) {
-    const row = rows[depth] as TurnNode;
-    const left = { ...row, waiting: row.waiting - 1, lane: name === place.lane ? lane : undefined };
+    const row = rows[depth] as FairQueueNode;
+    const left = {
+      ...row,
+      waiting: row.waiting - 1,
+      lane: name === position.lane ? queue : undefined,
+    };
     if (left.waiting === 0 || !steps) {
       limits.nodes.set(name, left.waiting === 0 ? undefined : left);
       continue;
@@ -93,7 +106,7 @@ export function dequeue(turn: Turn, place: QueuePlace, how: "served" | "removed"
  * current time. Otherwise a long step under the old rate or weight would delay a node for many
  * grants.
  */
-export function restartTurns({ state }: Turn, before: readonly PartitionRule[]): void {
+export function resetVirtualTimes({ state }: Turn, before: readonly PartitionRule[]): void {
   const { nodes } = state.limits;
   const scaleOf = (rules: readonly PartitionRule[], name: string): string =>
     ruledLevels(rules, pathOfNode(name))
@@ -109,51 +122,55 @@ export function restartTurns({ state }: Turn, before: readonly PartitionRule[]):
 }
 
 /** Unlinks a ticket and returns the updated queue, or undefined if the queue is now empty. */
-function unlink(turn: Turn, { lane: name, number }: QueuePlace): Lane | undefined {
+function unlink(turn: Turn, { lane: name, number }: QueuePosition): TicketQueue | undefined {
   const { limits } = turn.state;
-  const lane = assertPresent(limits.nodes.get(name)?.lane, "a lane has a row");
+  const queue = assertPresent(limits.nodes.get(name)?.lane, "a lane has a row");
   const { before, after } = queuedAt(limits, name, number);
-  limits.queued.set(placeName(name, number), undefined);
-  if (lane.first === lane.last) return undefined;
-  if (number === lane.first) {
+  limits.queued.set(queuedTicketName(name, number), undefined);
+  if (queue.first === queue.last) return undefined;
+  if (number === queue.first) {
     const { sinceMs } = queuedAt(limits, name, after);
-    return { ...laneOf(turn, name, { number: after, sinceMs }), last: lane.last };
+    return { ...newQueue(turn, name, { number: after, sinceMs }), last: queue.last };
   }
   const link = (at: number, change: Partial<QueuedTicket>): void =>
-    limits.queued.set(placeName(name, at), { ...queuedAt(limits, name, at), ...change });
-  if (number === lane.last) {
+    limits.queued.set(queuedTicketName(name, at), { ...queuedAt(limits, name, at), ...change });
+  if (number === queue.last) {
     link(before, { after: before + 1 });
-    return { ...lane, last: before };
+    return { ...queue, last: before };
   }
   link(before, { after });
   link(after, { before });
-  return lane;
+  return queue;
 }
 
-function queuedAt(limits: PartitionState["limits"], lane: string, number: number): QueuedTicket {
-  return assertPresent(limits.queued.get(placeName(lane, number)), "a lane has its tickets");
+function queuedAt(limits: PartitionState["limits"], queue: string, number: number): QueuedTicket {
+  return assertPresent(
+    limits.queued.get(queuedTicketName(queue, number)),
+    "a lane has its tickets",
+  );
 }
 
-function laneOf(
+function newQueue(
   turn: Turn,
   name: string,
   { number, sinceMs }: { readonly number: number; readonly sinceMs: number },
-): Lane {
+): TicketQueue {
   return { first: number, last: number, sinceMs, dueMs: dueMsOf(turn, name, sinceMs) };
 }
 
 /**
  * Returns when a ticket that arrived at `sinceMs` exceeds its maximum wait, if the queue has one.
  */
-export function dueMsOf(turn: Turn, lane: string, sinceMs: number): number | undefined {
-  if (!isNewLane(lane)) return undefined;
-  const waitMs = strictestWait(ruledLevels(turn.state.rules(), pathOfNode(lane)))?.limits.maxWaitMs;
+export function dueMsOf(turn: Turn, queue: string, sinceMs: number): number | undefined {
+  if (!isRefusableQueue(queue)) return undefined;
+  const waitMs = strictestWait(ruledLevels(turn.state.rules(), pathOfNode(queue)))?.limits
+    .maxWaitMs;
   return waitMs === undefined ? undefined : sinceMs + waitMs;
 }
 
 /** Returns the level with the shortest `maxWaitMs`. */
-export function strictestWait(levels: readonly Level[]): Level | undefined {
-  let strictest: Level | undefined;
+export function strictestWait(levels: readonly LimitLevel[]): LimitLevel | undefined {
+  let strictest: LimitLevel | undefined;
   for (const level of levels) {
     const { maxWaitMs = Number.POSITIVE_INFINITY } = level.limits;
     if (maxWaitMs < (strictest?.limits.maxWaitMs ?? Number.POSITIVE_INFINITY)) strictest = level;
@@ -162,7 +179,7 @@ export function strictestWait(levels: readonly Level[]): Level | undefined {
 }
 
 /** If no level counts units, a resumed invocation queues in the same class as first starts. */
-function needsUnits({ charge }: Ticket, levels: readonly Level[]): boolean {
+function needsUnits({ charge }: Ticket, levels: readonly LimitLevel[]): boolean {
   return charge.length > 0 || !levels.some(({ isMetered }) => isMetered);
 }
 
@@ -174,7 +191,7 @@ export function weightOfClass(each: Omit<TicketClass, "needsUnits">): number {
 }
 
 /** Returns how far a ticket advances the virtual time of each of its nodes, from the root down. */
-function stepsOf(ticket: Ticket, levels: readonly Level[]): readonly number[] {
+function stepsOf(ticket: Ticket, levels: readonly LimitLevel[]): readonly number[] {
   const { priority, slotLevels } = ticket;
   const needsBudget = needsUnits(ticket, levels) && ticket.mayOverspend !== true;
   const weights = [
@@ -192,7 +209,7 @@ function stepsOf(ticket: Ticket, levels: readonly Level[]): readonly number[] {
  * Returns a ticket's share: the time in ms that the slowest rate of the first `levelCount` levels
  * needs for it, or 1 if they have no rates.
  */
-function shareOf({ charge }: Ticket, levels: readonly Level[], levelCount: number): number {
+function shareOf({ charge }: Ticket, levels: readonly LimitLevel[], levelCount: number): number {
   let share = 0;
   for (const { limits, depth } of levels) {
     if (depth >= levelCount) break;

@@ -4,9 +4,13 @@ import { withoutInput } from "#core/model/flow-metadata";
 import { splitInstance } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import type { Effect } from "#core/state-machine/index";
-import type { CataloguedService, DueObject, TendStep } from "#core/state-machine/objects/catalogue";
+import type {
+  CataloguedService,
+  CatalogueStep,
+  DueObject,
+} from "#core/state-machine/objects/catalogue";
 import { EXPIRY_HANDLERS_MAX, runningHandlers } from "#core/state-machine/objects/expiry";
-import { findUnfollowed } from "#core/state-machine/objects/follow-rules";
+import { findUnappliedRules } from "#core/state-machine/objects/follow-rules";
 import { buildCall } from "#runtime/calls/build-call";
 import { findHandler, type HandlerEntry } from "#runtime/calls/handler-cache";
 import { readTended } from "../../read-ahead.ts";
@@ -86,7 +90,7 @@ export class ObjectTask implements LeaderTask {
 
   start(): void {
     const { store } = this.#context;
-    if (store.catalogue.services().size > 0 || findUnfollowed(store).length > 0) this.#work();
+    if (store.catalogue.services().size > 0 || findUnappliedRules(store).length > 0) this.#work();
   }
 
   onEffect(effect: Effect): void {
@@ -155,7 +159,7 @@ export class ObjectTask implements LeaderTask {
   /** Runs one step for each service that has work due. */
   async #takeTurns(): Promise<void> {
     const { store, services } = this.#context;
-    while (findUnfollowed(store).length > 0) await this.#apply({ kind: "follow-rules" }, 0);
+    while (findUnappliedRules(store).length > 0) await this.#apply({ kind: "follow-rules" }, 0);
     for (const name of [...store.catalogue.services().keys()]) {
       const row = store.catalogue.services().get(name);
       if (row === undefined || this.#dueMs(name, row) > services.clock.nowMs()) continue;
@@ -252,7 +256,7 @@ export class ObjectTask implements LeaderTask {
   }
 
   /** Applies a step. Resolves with false, after a pause, if the log does not accept it. */
-  async #apply(step: TendStep, objectCount: number): Promise<boolean> {
+  async #apply(step: CatalogueStep, objectCount: number): Promise<boolean> {
     const { signal } = this.#closed;
     signal.throwIfAborted();
     const apply = async () => {

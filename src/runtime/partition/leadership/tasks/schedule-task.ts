@@ -29,7 +29,7 @@ export function scheduleTask(context: TaskContext): ScheduleTask {
       written.then(() => troubles.read(services.tables(partitionId))).catch(onError);
     },
     onEffect(effect) {
-      if (effect.kind === "schedule-stopped") troubles.note(effect.name, effect.trouble);
+      if (effect.kind === "schedule-stopped") troubles.note(effect.name, effect.problem);
     },
     close: () => runner.close(),
   };

@@ -1,6 +1,6 @@
 import type { ScheduledCall } from "#base/clock";
 import type { InvocationId } from "#core/model/index";
-import { homeOf } from "#core/state-machine/flow-control/tickets";
+import { coordinatorOf } from "#core/state-machine/flow-control/tickets";
 import { CLAIMS, TICKETS } from "#runtime/partition-store/limit-rows";
 import type { RowLayout } from "#runtime/partition-store/row-layout";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
@@ -65,7 +65,7 @@ export class TicketRepairTask implements LeaderTask {
     const { store, apply } = this.#context;
     const [claims, tickets] = [{ ...this.#claims }, { ...this.#tickets }];
     const claimants = await this.#readPage(CLAIMS, claims, (row) =>
-      row.tickets.some(({ ticket }) => !store.isLocal(homeOf(ticket.path)))
+      row.tickets.some(({ ticket }) => !store.isLocal(coordinatorOf(ticket.path)))
         ? row.tickets.length
         : 0,
     );

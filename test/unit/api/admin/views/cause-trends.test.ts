@@ -1,13 +1,17 @@
 import { expect, test } from "vitest";
 import { CauseTrends } from "#api/admin/views/cause-trends";
-import type { Cause, Summary } from "#core/api-types/lists";
+import type { ProblemCause, Summary } from "#core/api-types/lists";
 
 const MINUTE_MS = 60_000;
 const START_MS = Date.parse("2026-01-01T12:00:00Z");
 const at = (minute: number) => new Date(START_MS + minute * MINUTE_MS).toISOString();
 
 /** @param recent the last minutes of its history; the earlier ones are like the first of them */
-function causeOf(state: Cause["state"], recent: readonly number[], lastMinute = 0): Cause {
+function causeOf(
+  state: ProblemCause["state"],
+  recent: readonly number[],
+  lastMinute = 0,
+): ProblemCause {
   const history = [...new Array(60 - recent.length).fill(recent[0]), ...recent];
   const cause = {
     fingerprint: state,
@@ -16,15 +20,19 @@ function causeOf(state: Cause["state"], recent: readonly number[], lastMinute = 
     count: recent.at(-1),
     last_at: at(lastMinute),
   };
-  return cause as unknown as Cause;
+  return cause as unknown as ProblemCause;
 }
 
-function judge(trends: CauseTrends, minute: number, ...causes: Cause[]): readonly Cause[] {
+function judge(
+  trends: CauseTrends,
+  minute: number,
+  ...causes: ProblemCause[]
+): readonly ProblemCause[] {
   const ended = { last_hour: { from: at(minute - 59) } } as Summary["ended"];
   return trends.add({ causes, as_of: at(minute), ended });
 }
 
-test.each<[Cause["state"], readonly number[], Cause["trend"]]>([
+test.each<[ProblemCause["state"], readonly number[], ProblemCause["trend"]]>([
   ["failing", [0, 10, 20, 30], "growing"],
   ["failing", [0, 300], "growing"],
   ["failing", [0, 300, 300, 300], "steady"],

@@ -5,7 +5,7 @@ import { OutlookService } from "#api/admin/views/outlook-service";
 import { withAudit } from "#api/admin/views/recent-changes";
 import { countCalls, findFailing } from "#api/admin/views/schedule-outlook";
 import type { AuditRow } from "#core/api-types/audit";
-import type { Change } from "#core/api-types/overview";
+import type { RecentChange } from "#core/api-types/overview";
 import type { ScheduleStatus } from "#core/model/index";
 import { ContentCaches } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
@@ -80,7 +80,13 @@ test("a schedule fails although it has not stopped, but not once an operator pau
 
 test("the audit log names who made a change, and adds other actions", () => {
   const time = "2026-01-01T12:00:00.000Z";
-  const change: Change = { at: time, kind: "deployment", text: "New", services: [], by: null };
+  const change: RecentChange = {
+    at: time,
+    kind: "deployment",
+    text: "New",
+    services: [],
+    by: null,
+  };
   const entries = [
     { operation: "create_deployment", identity: "pipeline", access: "change", time },
     { operation: "kill_invocation", identity: "ada", target: "inv_1", access: "change", time },

@@ -4,7 +4,7 @@ import { describeTiming } from "#api/admin/views/describe-timing";
 import { stepsInTurns } from "#api/admin/views/in-turns";
 import { type TimeSpent, timeSpentBy } from "#api/admin/views/time-spent";
 import { usualStepsIn } from "#api/admin/views/usual-steps";
-import { criticalPath, patternOf, type Step, stepsIn } from "#core/journal/index";
+import { criticalPath, type Step, stepNamePatternOf, stepsIn } from "#core/journal/index";
 import type { InvocationStatus } from "#core/model/index";
 import { local } from "#fixtures/partition-commands";
 
@@ -48,7 +48,7 @@ test("of steps at the same time, the critical path has the one that ended last",
 });
 
 test("words with digits are no part of a pattern", () => {
-  expect(patternOf("ship o-17 to 9f2c (again)")).toBe("ship … to … (again)");
+  expect(stepNamePatternOf("ship o-17 to 9f2c (again)")).toBe("ship … to … (again)");
 });
 
 describe("the time of an invocation", () => {

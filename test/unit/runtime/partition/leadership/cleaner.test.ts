@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import type { Expiry } from "#core/state-machine/index";
+import type { RetentionExpiry } from "#core/state-machine/index";
 import { local } from "#fixtures/partition-commands";
 import { Cleaner } from "#runtime/partition/leadership/cleaner";
 
 test("a pass removes all that has expired, and looks at each row once", async () => {
   const count = 2_000;
-  const rows: { readonly expiry: Expiry; isRemoved: boolean }[] = Array.from(
+  const rows: { readonly expiry: RetentionExpiry; isRemoved: boolean }[] = Array.from(
     { length: count },
     (_, i) => ({
       expiry: { timeMs: i, invocationId: local(`i${i}`), kind: "completion" },
@@ -29,7 +29,7 @@ test("a pass removes all that has expired, and looks at each row once", async ()
     // What was removed is passed over by a read of the table until the engine has tidied up.
     pages: async ({ after, upToMs }, limit) => {
       const from = after === undefined ? 0 : after.timeMs + 1;
-      const page: Expiry[] = [];
+      const page: RetentionExpiry[] = [];
       for (const { expiry, isRemoved } of rows.slice(from, upToMs + 1)) {
         if (page.length === limit) break;
         lookedAt++;
