@@ -20,7 +20,7 @@ import type { ConfigurationSources, StetConfiguration } from "#platform/config/i
 import {
   ConfigurationError,
   dumpConfiguration,
-  formerRanksOf,
+  formerPresetPrecedencesOf,
   hasFile,
   loadConfiguration,
 } from "#platform/config/index";
@@ -30,7 +30,7 @@ import {
   createMetrics,
   systemClock,
 } from "#platform/telemetry/index";
-import { tuneV8, withUsualFlags } from "#platform/v8-flags";
+import { tuneV8, withDefaultV8Flags } from "#platform/v8-flags";
 import { REVISION, VERSION } from "#platform/version";
 import { AccessFolder } from "#security/ca/access-folder";
 import { readJoinToken } from "#security/ca/join-token";
@@ -147,7 +147,7 @@ export async function serve(request: ServerRequest, companion?: Companion): Prom
   link?.open(askClusterOf(node));
   tuneV8();
   backgroundScheduler.after(COMPILED_AFTER_MS, () => {
-    withUsualFlags(() => import.meta.keepCompiled?.("node"));
+    withDefaultV8Flags(() => import.meta.keepCompiled?.("node"));
   });
   await stop;
   return await closeWithin(node, shutdownTimeoutMs, logger);
@@ -285,7 +285,7 @@ async function load(request: ServerRequest, companion?: Companion): Promise<Plac
     readFile: (path) => readFileSync(path),
   };
   try {
-    const hasPresets = companion === undefined && formerRanksOf(process.env).length > 0;
+    const hasPresets = companion === undefined && formerPresetPrecedencesOf(process.env).length > 0;
     if (!hasPresets) return loadConfiguration(sources);
     const { loadWithFormerPlace } = await import("#node/former-place");
     return loadWithFormerPlace(sources);

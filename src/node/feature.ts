@@ -2,7 +2,7 @@
 
 import type { Cluster, Metadata } from "#cluster";
 import type { DocumentCopies } from "#platform/documents/document-copies";
-import type { SecretKeeper } from "#platform/documents/secret-keeper";
+import type { SecretEncryptor } from "#platform/documents/secret-keeper";
 import type { Admission, Inspector, PartitionHost } from "#runtime/partition/index";
 import type { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
 import type { SchemaRegistry } from "#runtime/schema/index";
@@ -25,7 +25,7 @@ export interface NodeParts extends CachingOptions {
   readonly deployments: Deployments;
   /** Undefined if the node has no master key. */
   readonly keys: ClusterKeys | undefined;
-  readonly secrets: SecretKeeper;
+  readonly secrets: SecretEncryptor;
   readonly signingKeys: SigningKeys;
   readonly issuer: CertificateService;
   readonly stores: Stores;

@@ -9,7 +9,7 @@ import { readDirectoryOwner } from "#cluster";
 import {
   ConfigurationError,
   type ConfigurationSources,
-  formerRanksOf,
+  formerPresetPrecedencesOf,
   type LoadedConfiguration,
   loadConfiguration,
   type StetConfiguration,
@@ -54,7 +54,7 @@ export function loadWithFormerPlace(sources: ConfigurationSources): Placed {
 
 /** Returns the locations in which earlier packages may have stored the node's data. */
 function candidatesOf(sources: ConfigurationSources): readonly Place[] {
-  return formerRanksOf(sources.environment).flatMap((formerRank) => {
+  return formerPresetPrecedencesOf(sources.environment).flatMap((formerRank) => {
     try {
       return [loadConfiguration({ ...sources, formerRank }).configuration.node];
     } catch (error) {

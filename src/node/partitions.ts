@@ -1,7 +1,7 @@
 import { ClusterPause } from "#backup/restore/pause";
 import { assertPresent } from "#base/assert";
 import { type Cluster, type ClusterOptions, deferTurn, type StartedParts } from "#cluster";
-import { SecretKeeper } from "#platform/documents/secret-keeper";
+import { SecretEncryptor } from "#platform/documents/secret-keeper";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import type { BuiltInCalls, NodeInvoker } from "#runtime/invoker/index";
 import { Admission, PartitionHost } from "#runtime/partition/index";
@@ -47,7 +47,7 @@ export class NodePartitions {
   #openingKeys: Promise<ClusterKeys | undefined> | undefined;
   #keys: ClusterKeys | undefined;
   /** Nothing writes a secret before the cluster has started. */
-  readonly #secrets = new SecretKeeper({
+  readonly #secrets = new SecretEncryptor({
     cipher: () => this.#keys?.encryption.secrets,
     format: () => assertPresent(this.#cluster, "the cluster has started").format,
   });

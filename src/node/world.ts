@@ -11,7 +11,7 @@ import type { KafkaWorld } from "#connectors/kafka/index";
 import type { Conditions } from "#core/conditions/condition-table";
 import type { openRocksDbEngine } from "#engine";
 import type { StetConfiguration } from "#platform/config/index";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { createTransport, Suspects } from "#runtime/invoker/index";
 import type { Authorizer } from "#security/auth/authorizer";
@@ -66,7 +66,7 @@ export interface NodePortsOptions {
    * Issues a certificate to a new node. Resolves with undefined if this node issues no
    * certificates.
    */
-  admit(node: NewNode, connection: ConnectionFacts): Promise<string | undefined>;
+  admit(node: NewNode, connection: ConnectionInfo): Promise<string | undefined>;
   /** Called when the node port refuses a client's request for a page. */
   readonly onRefused: ToolCallAuditor["refused"];
   /**

@@ -26,7 +26,7 @@ export function tuneV8(): void {
 /**
  * Runs `act` under V8's default flags, then restores the tuned flags. Use it only after `tuneV8`.
  */
-export function withUsualFlags(act: () => void): void {
+export function withDefaultV8Flags(act: () => void): void {
   for (const [usual] of FLAGS) setFlagsFromString(usual);
   try {
     act();

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Operation } from "#base/operation";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { HttpHandler, HttpRequest, HttpResponse } from "#platform/listener/http-server";
 import { Authorizer, type RateOptions } from "#security/auth/authorizer";
 import { knownTokens } from "#security/auth/known-tokens";
@@ -185,7 +185,7 @@ class AdminServer {
   }
 
   /** Serves a request; never throws. */
-  accept(request: HttpRequest, response: HttpResponse, connection: ConnectionFacts): void {
+  accept(request: HttpRequest, response: HttpResponse, connection: ConnectionInfo): void {
     // A client that disconnects is not a server failure, so ignore these errors.
     response.on("error", () => undefined);
     request.on("error", () => undefined);
@@ -198,7 +198,7 @@ class AdminServer {
   async #serve(
     request: HttpRequest,
     response: HttpResponse,
-    connection: ConnectionFacts,
+    connection: ConnectionInfo,
   ): Promise<void> {
     const left = new AbortController();
     response.once("close", () => left.abort(GONE));
@@ -250,7 +250,7 @@ class AdminServer {
     await sendReply(request, response, watched ?? reply, client.signal);
   }
 
-  #noteForeignPage({ headers }: HttpRequest, match: RouteMatch, connection: ConnectionFacts): void {
+  #noteForeignPage({ headers }: HttpRequest, match: RouteMatch, connection: ConnectionInfo): void {
     if (match.kind !== "route") return;
     const { operation } = match.route;
     const credentials = { headers, connection };

@@ -1,6 +1,6 @@
 /** Parses JSON from clients, with a bound on the parsing cost. */
 import { REQUEST_BYTES_MAX } from "#base/tool-requests";
-import { takeTurn } from "#platform/listener/body-turns";
+import { awaitTimeSlice } from "#platform/listener/body-turns";
 import { tooLarge } from "./body-size.ts";
 
 /** The maximum nesting depth of a request body. No valid request needs more than a few levels. */
@@ -68,12 +68,12 @@ export async function parseLongStrings(
       open = open === undefined ? [] : undefined;
       if (open !== undefined) outline += `"${strings.push(open) - 1}"`;
     }
-    await takeTurn();
+    await awaitTimeSlice();
   }
   if (open !== undefined) throw new SyntaxError("EOF while parsing a string");
   const json = withStrings(parseBounded(outline, valuesMax), strings);
   // Yield again, because joining a long string takes about as long as parsing a piece.
-  await takeTurn();
+  await awaitTimeSlice();
   return json;
 }
 

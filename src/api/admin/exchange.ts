@@ -3,7 +3,7 @@ import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { ByteGatherer } from "#base/byte-gatherer";
 import { printJson } from "#base/json-text";
-import { takeTurn } from "#platform/listener/body-turns";
+import { awaitTimeSlice } from "#platform/listener/body-turns";
 import type { HttpRequest, HttpResponse } from "#platform/listener/http-server";
 import { AdminError } from "./admin-error.ts";
 import { type BodyHold, tooLarge } from "./body-size.ts";
@@ -56,7 +56,7 @@ export async function readBody(
       hold.growTo(byteCount);
       gathered.add(chunk);
       if (gathered.byteCount < BLOCK_BYTES) continue;
-      if (takesTurns) await takeTurn();
+      if (takesTurns) await awaitTimeSlice();
       blocks.push(gathered.take());
     }
   } catch (cause) {
@@ -68,7 +68,7 @@ export async function readBody(
   const whole = new Uint8Array(byteCount);
   let at = 0;
   for (const block of [...blocks, gathered.take()]) {
-    if (takesTurns) await takeTurn();
+    if (takesTurns) await awaitTimeSlice();
     whole.set(block, at);
     at += block.length;
   }

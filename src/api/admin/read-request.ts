@@ -1,7 +1,7 @@
 /** Reads a request's query and body, according to its route's declaration. */
 import { explainStrayDryRun, findStrayDryRun } from "#base/dry-run";
 import { isPublicOperation } from "#base/operation";
-import { FREE_BYTES, joinLine } from "#platform/listener/body-turns";
+import { enqueueBody, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-turns";
 import type { HttpRequest } from "#platform/listener/http-server";
 import { AdminError } from "./admin-error.ts";
 import { BODY_SIZES, type BodyHold, busy } from "./body-size.ts";
@@ -20,7 +20,7 @@ export async function readRequest(
   // Only large reads queue for parsing. Changes come from trusted roles, and must not wait behind
   // requests that any client can send.
   const takesTurns = route.operation.access !== "change";
-  if (takesTurns && search.length > FREE_BYTES) await waitInLine(route);
+  if (takesTurns && search.length > UNTHROTTLED_BODY_BYTES) await waitInLine(route);
   const parameters = new URLSearchParams(search);
   refuseStrayDryRun(route, "headers", request.headers);
   refuseStrayDryRun(
@@ -36,7 +36,7 @@ export async function readRequest(
   const { bytesMax } = BODY_SIZES[route.bodySize];
   const bytes = await readBody(request, { bytesMax, hold, takesTurns });
   if (route.takes === "bytes") return { query, body: bytes };
-  if (takesTurns && bytes.length > FREE_BYTES) await waitInLine(route);
+  if (takesTurns && bytes.length > UNTHROTTLED_BODY_BYTES) await waitInLine(route);
   const look = (json: unknown) => refuseStrayDryRun(route, "body", json);
   if (route.body === undefined) {
     look(parseUnwanted(bytes));
@@ -47,7 +47,7 @@ export async function readRequest(
 }
 
 async function waitInLine({ operation }: Route): Promise<void> {
-  const turn = joinLine(isPublicOperation(operation));
+  const turn = enqueueBody(isPublicOperation(operation));
   if (turn === undefined) throw busy();
   await turn;
 }

@@ -1,6 +1,6 @@
 import type { z } from "zod";
 import type { Access, Operation, OperationSubject } from "#base/operation";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { AuditEnd } from "#security/audit/audit-log";
 import type { AuditFacts } from "#security/audit/facts";
 import type { Credentials, Proven } from "#security/auth/identity";
@@ -31,7 +31,7 @@ export interface RouteRequest<Query, Body> {
   readonly credentials: Credentials["headers"];
   readonly identity: Proven;
   /** The port of the connection, and the client's address. */
-  readonly connection: ConnectionFacts;
+  readonly connection: ConnectionInfo;
   /** Aborted when the client disconnects before the response has begun. */
   readonly signal: AbortSignal;
 }

@@ -3,7 +3,7 @@
  * secrets.
  */
 
-import { FREE_BYTES, takeTurn } from "#platform/listener/body-turns";
+import { awaitTimeSlice, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-turns";
 import { TABLES } from "./catalogue.ts";
 
 /**
@@ -48,7 +48,7 @@ export async function whatIsRead(sql: string): Promise<WhatIsRead> {
   const words = new Set<string>();
   const names: string[] = [];
   for (let start = 0; start < sql.length; start += PIECE_LENGTH) {
-    if (sql.length > FREE_BYTES) await takeTurn();
+    if (sql.length > UNTHROTTLED_BODY_BYTES) await awaitTimeSlice();
     // Include the preceding character, so that the tail of a word is not mistaken for a whole word.
     const before = Math.min(start, 1);
     const piece = sql.slice(start - before, start + PIECE_LENGTH + OVERLAP);

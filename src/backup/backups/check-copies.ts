@@ -5,7 +5,7 @@
 
 import { forEachLimited } from "#async/for-each-limited";
 import { type Metadata, seedOriginOf } from "#cluster";
-import type { KeptCopies } from "#platform/documents/document-copies";
+import type { CopyStatusByLocation } from "#platform/documents/document-copies";
 import type { FollowedDocumentName } from "#platform/documents/document-table";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { CLUSTERS_FOLDER, type Origin } from "./backup-format.ts";
@@ -31,7 +31,7 @@ export async function checkCopies(
   { root, origin }: BackupPlace,
   metadata: Metadata,
   name: FollowedDocumentName,
-): Promise<KeptCopies> {
+): Promise<CopyStatusByLocation> {
   const { inherited } = (await readFolderBook(metadata)).book;
   const original = inherited === undefined ? await seedOriginOf(metadata) : undefined;
   const kept = (inherited ?? []).filter(({ isRemoved }) => !isRemoved);

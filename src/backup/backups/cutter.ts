@@ -3,7 +3,7 @@ import { readDocuments, versionsOf } from "#backup/snapshots/index";
 import { encodeJson } from "#base/json-bytes";
 import { ServerError } from "#core/errors/index";
 import { allows } from "#core/records/formats";
-import { takesNewest } from "#platform/documents/document-table";
+import { restoresNewestVersion } from "#platform/documents/document-table";
 import { type Cut, encodeDocument } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import { KEY_DOCUMENT } from "./newest-documents.ts";
@@ -65,7 +65,7 @@ export class Cutter {
    */
   async documents(): Promise<CutDocuments> {
     const all = await readDocuments(this.#host.cluster.metadata);
-    const documents = all.filter(({ name }) => !takesNewest(name));
+    const documents = all.filter(({ name }) => !restoresNewestVersion(name));
     const versions = versionsOf(documents);
     if (this.#documents?.versions !== versions) {
       this.#documents = { versions, bytes: encodeJson(documents.map(encodeDocument)) };

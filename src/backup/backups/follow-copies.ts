@@ -10,13 +10,17 @@ import {
   FOLDERS_DOCUMENT,
   RESTORED_DOCUMENT,
 } from "#core/api-types/backups";
-import type { CopyReport, DocumentCopies, KeptCopies } from "#platform/documents/document-copies";
+import type {
+  CopyStatusByLocation,
+  DocumentCopies,
+  DocumentCopyReport,
+} from "#platform/documents/document-copies";
 import type { FollowedDocumentName } from "#platform/documents/document-table";
 
 /** A destination of backups or snapshots. */
 interface Destination {
   readonly location: string;
-  checkCopies(cluster: Cluster, name: FollowedDocumentName): Promise<KeptCopies>;
+  checkCopies(cluster: Cluster, name: FollowedDocumentName): Promise<CopyStatusByLocation>;
   /** Finds the folders that hold this cluster's keys, including those of other clusters. */
   findKeyHolders?(cluster: Cluster): Promise<readonly string[]>;
 }
@@ -30,9 +34,12 @@ export function openCopies(
   cluster: Cluster,
   destinations: readonly Destination[],
 ): DocumentCopies {
-  const follow = async (name: FollowedDocumentName, looksOnce = false): Promise<CopyReport> => {
+  const follow = async (
+    name: FollowedDocumentName,
+    looksOnce = false,
+  ): Promise<DocumentCopyReport> => {
     const ended = new AbortController();
-    const found = new Map<Destination, KeptCopies>();
+    const found = new Map<Destination, CopyStatusByLocation>();
     const holders = new Map<Destination, readonly string[]>();
     const search = async (destination: Destination): Promise<void> => {
       if (name !== "schema/keys" || looksOnce || destination.findKeyHolders === undefined) return;

@@ -12,7 +12,7 @@ import { hasCode } from "#core/errors/index";
 import {
   FOLLOWED_DOCUMENTS,
   type MergedDocumentName,
-  takesNewest,
+  restoresNewestVersion,
 } from "#platform/documents/document-table";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import {
@@ -63,7 +63,9 @@ export async function readNewest(store: ObjectStore) {
 
 /** Returns a digest of the keys, tokens and revocations in a folder. */
 export async function digestKeys(store: ObjectStore): Promise<string> {
-  const documents = (await readNewest(store)).documents.filter(({ name }) => takesNewest(name));
+  const documents = (await readNewest(store)).documents.filter(({ name }) =>
+    restoresNewestVersion(name),
+  );
   return sha256Of(documents.map(({ name, contents }) => `${name} ${sha256Of(contents)}`).join());
 }
 

@@ -6,7 +6,7 @@
 import type { NodeSnapshotsOptions } from "#backup/snapshots/node-snapshots";
 import type { Cluster } from "#cluster";
 import type { BackupStatus } from "#core/api-types/backups";
-import type { KeptCopies } from "#platform/documents/document-copies";
+import type { CopyStatusByLocation } from "#platform/documents/document-copies";
 import type { FollowedDocumentName } from "#platform/documents/document-table";
 import { openStore } from "#platform/object-store/configured-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
@@ -55,7 +55,7 @@ export class NodeBackups {
   }
 
   /** Checks in the store whether the backups have the latest change of a document. */
-  checkCopies(cluster: Cluster, name: FollowedDocumentName): Promise<KeptCopies> {
+  checkCopies(cluster: Cluster, name: FollowedDocumentName): Promise<CopyStatusByLocation> {
     const place = { root: this.#root, origin: this.#originOf(cluster) };
     return checkCopies(place, cluster.metadata, name);
   }

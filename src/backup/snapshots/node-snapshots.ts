@@ -10,7 +10,7 @@ import type { Cluster } from "#cluster";
 import type { Conditions } from "#core/conditions/condition-table";
 import type { openRocksDbEngine } from "#engine";
 import type { StetConfiguration } from "#platform/config/index";
-import type { KeptCopies } from "#platform/documents/document-copies";
+import type { CopyStatusByLocation } from "#platform/documents/document-copies";
 import { openStore, type StoreHost } from "#platform/object-store/configured-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { Metrics } from "#platform/telemetry/index";
@@ -85,7 +85,7 @@ export class NodeSnapshots {
   }
 
   /** Checks whether the snapshots have the last change of a document, and writes it if not. */
-  async checkCopies(cluster: Cluster, name: string): Promise<KeptCopies> {
+  async checkCopies(cluster: Cluster, name: string): Promise<CopyStatusByLocation> {
     if (this.#documents === undefined) throw new Error("The node is starting");
     const { home, documents } = this.#documents;
     const store = await home.owned();

@@ -10,7 +10,7 @@ import { eventServiceOf, type Header } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import type { EventRule } from "#core/state-machine/index";
 import type { DocumentName } from "#platform/documents/document-table";
-import type { SecretKeeper } from "#platform/documents/secret-keeper";
+import type { SecretEncryptor } from "#platform/documents/secret-keeper";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import type { Transport } from "#runtime/invoker/index";
 import type { StoredDeployment } from "#runtime/schema/index";
@@ -42,7 +42,7 @@ export interface EventServiceOptions extends DeliveryOptions {
   readonly logger: Logger;
   /** Returns the format version that the cluster has enabled. */
   format(): number;
-  readonly secrets: SecretKeeper;
+  readonly secrets: SecretEncryptor;
   /** Whether a registered deployment has a service of this name. */
   isRegistered(service: string): boolean;
   onChange(deployments: readonly StoredDeployment[], rules: readonly EventRule[]): void;

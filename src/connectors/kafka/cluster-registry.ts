@@ -8,7 +8,7 @@ import {
   revealOptions,
 } from "#base/secret-options";
 import { ServerError } from "#core/errors/index";
-import { SecretKeeper } from "#platform/documents/secret-keeper";
+import { SecretEncryptor } from "#platform/documents/secret-keeper";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import { checkProperties, type Properties, textOf, unmaskSecrets } from "./properties.ts";
 
@@ -37,7 +37,7 @@ export interface KafkaClustersOptions {
   readonly documents: DocumentStore;
   readonly configured: readonly Pick<GuardedCluster, "name" | "properties">[];
   /** If this is omitted, secrets are stored unencrypted. */
-  readonly secrets?: SecretKeeper;
+  readonly secrets?: SecretEncryptor;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -55,7 +55,7 @@ export class KafkaClusters {
     this.#configured = options.configured.map((each) => {
       return { ...each, createdAtMs, isConfigured: true };
     });
-    const { secrets = new SecretKeeper() } = options;
+    const { secrets = new SecretEncryptor() } = options;
     const codec = secrets.codecFor<Content>(DOCUMENT_NAME, (content, change) => ({
       ...content,
       clusters: content.clusters.map((each) => {

@@ -1,7 +1,7 @@
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import { changeSecrets } from "#base/secret-options";
-import { SecretKeeper } from "#platform/documents/secret-keeper";
+import { SecretEncryptor } from "#platform/documents/secret-keeper";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import { inherit } from "./after-restore.ts";
 import type { Subscription } from "./source.ts";
@@ -43,7 +43,7 @@ export class SubscriptionRegistry {
     store: DocumentStore,
     fingerprint: string,
     logger: Logger,
-    secrets: SecretKeeper,
+    secrets: SecretEncryptor,
   ) {
     const codec = secrets.codecFor<WrittenDocument>(DOCUMENT_NAME, (content, change) => ({
       ...content,
@@ -75,7 +75,7 @@ export class SubscriptionRegistry {
     store: DocumentStore,
     fingerprint: string,
     logger: Logger,
-    secrets = new SecretKeeper(),
+    secrets = new SecretEncryptor(),
   ): Promise<SubscriptionRegistry> {
     const registry = new SubscriptionRegistry(store, fingerprint, logger, secrets);
     await registry.#document.open();

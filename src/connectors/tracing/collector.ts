@@ -7,9 +7,9 @@ import type { ServiceError } from "@grpc/grpc-js";
 import type { Clock } from "#base/clock";
 import {
   agentFor,
-  IncompleteAnswer,
+  IncompleteResponseError,
+  type OutboundRules,
   sendBounded,
-  type WayOut,
 } from "#platform/outbound/bounded-request";
 import { parseRetryAfter } from "#runtime/invoker/index";
 import { readRetryDelayMs } from "./retry-info.ts";
@@ -61,7 +61,7 @@ const GRPC_RECONNECT_MS_MAX = 5_000;
  */
 export async function openCollector(
   settings: CollectorSettings,
-  way: WayOut,
+  way: OutboundRules,
   clock: Clock,
 ): Promise<Collector> {
   const { url, files, protocol } = settings;
@@ -92,7 +92,7 @@ function overHttp(settings: CollectorSettings, agent: Agent, clock: Clock): Coll
       const answer = await sendBounded({ ...request, body }, agent).catch((error: unknown) => {
         // Use the status even if the body is incomplete: a retry would duplicate spans that the
         // collector has accepted.
-        if (error instanceof IncompleteAnswer) return error.answer;
+        if (error instanceof IncompleteResponseError) return error.answer;
         throw error;
       });
       if (answer.status >= 200 && answer.status < 300) return answer.body;

@@ -4,7 +4,7 @@ import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import type { Conditions } from "#core/conditions/condition-table";
 import type { InvocationId, InvocationMetadata } from "#core/model/index";
-import type { WayOut } from "#platform/outbound/bounded-request";
+import type { OutboundRules } from "#platform/outbound/bounded-request";
 import type { CallTracer } from "#runtime/calls/call-tracer";
 import type { AttemptTracer } from "#runtime/invoker/index";
 import type { PartitionTracer } from "#runtime/partition/partition-tracer";
@@ -28,7 +28,7 @@ export interface Tracer extends CallTracer, AttemptTracer, PartitionTracer {
 export interface TracerOptions {
   readonly settings: GivenSettings;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  readonly route: WayOut;
+  readonly route: OutboundRules;
   readonly node: { readonly instance: string; readonly version: string };
   readonly hidesMessages: boolean;
   readonly clock: Clock;

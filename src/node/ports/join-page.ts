@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { ServerError } from "#core/errors/index";
-import { FREE_BYTES, joinLine } from "#platform/listener/body-turns";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import { enqueueBody, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-turns";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { HttpRequest, HttpResponse } from "#platform/listener/http-server";
 import type { NodePortsOptions } from "../world.ts";
 
@@ -26,11 +26,11 @@ export async function answerJoin(
   admit: NodePortsOptions["admit"],
   request: HttpRequest,
   response: HttpResponse,
-  connection: ConnectionFacts,
+  connection: ConnectionInfo,
 ): Promise<void> {
   const body = await readBody(request);
-  if (body !== undefined && body.length > FREE_BYTES) {
-    const turn = joinLine(true);
+  if (body !== undefined && body.length > UNTHROTTLED_BODY_BYTES) {
+    const turn = enqueueBody(true);
     // A joining node retries after status 503.
     if (turn === undefined) return end(response, 503, "This node is busy with other requests");
     await turn;

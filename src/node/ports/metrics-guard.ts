@@ -1,5 +1,5 @@
 import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { HttpRequest } from "#platform/listener/http-server";
 import type { Authorizer } from "#security/auth/authorizer";
 import { NODE_PAGES } from "#security/permissions/node-pages";
@@ -17,7 +17,7 @@ export interface ScrapeRefusal {
 export async function findScrapeRefusal(
   authorizer: Authorizer | undefined,
   { headers }: HttpRequest,
-  connection: ConnectionFacts,
+  connection: ConnectionInfo,
 ): Promise<ScrapeRefusal | undefined> {
   if (authorizer === undefined) return { status: 503, text: "The node is starting\n" };
   try {

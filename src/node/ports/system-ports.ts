@@ -7,8 +7,8 @@ import type { PortServers } from "#platform/listener/connection-server";
 import { HttpServer } from "#platform/listener/http-server";
 import { unread } from "#platform/listener/http2-connection";
 import { Listener } from "#platform/listener/listener";
-import { type Listening, Port, type SocketFolder } from "#platform/listener/port";
-import { WaitingRoom } from "#platform/listener/waiting-room";
+import { type Listenable, Port, type SocketFolder } from "#platform/listener/port";
+import { StartupServer } from "#platform/listener/waiting-room";
 import type { NodePorts, NodePortsOptions } from "../world.ts";
 import { createNodeEndpoint } from "./node-endpoint.ts";
 import { linkSecurity, offersHttp2Only, portTls } from "./port-tls.ts";
@@ -41,13 +41,13 @@ export class SystemPorts implements NodePorts {
       servers: nodeServers(this.#endpoint),
       conditions,
       tls: portTls(options, "node"),
-      onTlsInVain: (hello) => {
+      onUnexpectedTls: (hello) => {
         if (offersHttp2Only(hello)) conditions.report("CERTIFICATE_MISSING");
       },
     });
     this.#node = new Port("node", node.listener, nodeListener);
     // Admin clients that connect during the start wait briefly, or get the reason for the delay.
-    const waitingRoom = new WaitingRoom(() => reasonToWait(conditions));
+    const waitingRoom = new StartupServer(() => reasonToWait(conditions));
     const adminListener = new Listener({
       port: "admin",
       servers: waitingRoom,
@@ -94,7 +94,7 @@ export class SystemPorts implements NodePorts {
     const { configuration, logger } = this.#options;
     const { listener } = configuration.streams;
     if (listener === undefined) return;
-    const listening: Listening = { listen: (address) => ingress.listen(address, "streams") };
+    const listening: Listenable = { listen: (address) => ingress.listen(address, "streams") };
     const port = new Port("streams", listener, listening, schemeOf(configuration.ingress));
     await port.openTcp();
     logger.info("The port of streams is open", { url: port.url });

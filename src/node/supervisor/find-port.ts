@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ListenerConfiguration } from "#platform/config/index";
-import { type Listening, Port } from "#platform/listener/port";
+import { type Listenable, Port } from "#platform/listener/port";
 import type { PortName } from "#platform/listener/ports";
 
 /** A previous process may need a moment to free the port. */
@@ -16,7 +16,7 @@ const PAUSE_MS = 100;
  */
 export async function findPort(name: PortName, listener: ListenerConfiguration): Promise<number> {
   let found = listener.port;
-  const probe: Listening = {
+  const probe: Listenable = {
     async listen(address) {
       const server = createServer().listen(address);
       await once(server, "listening");

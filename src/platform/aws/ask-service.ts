@@ -1,10 +1,10 @@
 /** One small request to a service that issues credentials. */
 import { sendBounded } from "#platform/outbound/bounded-request";
 import { ProxyRules, proxySettingsOf, trustSystemCertificates } from "#platform/outbound/index";
-import type { AwsWorld } from "./aws-host.ts";
+import type { AwsEnvironment } from "./aws-host.ts";
 import { CredentialsError } from "./credentials.ts";
 
-export interface ServiceRequest {
+export interface CredentialServiceRequest {
   /** Names the service in errors. */
   readonly origin: string;
   readonly method: "GET" | "POST" | "PUT";
@@ -15,7 +15,7 @@ export interface ServiceRequest {
   readonly isLocal: boolean;
 }
 
-export interface ServiceAnswer {
+export interface CredentialServiceResponse {
   readonly status: number;
   readonly text: string;
 }
@@ -28,10 +28,10 @@ const ANSWER_BYTES_MAX = 256 * 1024;
  * Sends a request and returns the response, whatever its status. Redirects are not followed.
  * @throws CredentialsError if there is no response
  */
-export async function askService(
-  { origin, method, url, headers, body, isLocal }: ServiceRequest,
-  { environment }: AwsWorld,
-): Promise<ServiceAnswer> {
+export async function callCredentialService(
+  { origin, method, url, headers, body, isLocal }: CredentialServiceRequest,
+  { environment }: AwsEnvironment,
+): Promise<CredentialServiceResponse> {
   const proxies = new ProxyRules(isLocal ? {} : proxySettingsOf(environment));
   const way = { proxies, trustSystem: () => trustSystemCertificates(environment) };
   const timeoutMs = isLocal ? LOCAL_TIMEOUT_MS : TIMEOUT_MS;
@@ -46,7 +46,7 @@ export async function askService(
 }
 
 /** Whether a request that failed with this HTTP status may succeed on a retry. */
-export function isTemporary(status: number): boolean {
+export function isTemporaryStatus(status: number): boolean {
   return status === 429 || status >= 500;
 }
 

@@ -6,7 +6,7 @@ import type { Logger } from "#base/logger";
  * The environment in which credentials are searched. Empty variables count as unset, as in the AWS
  * tools.
  */
-export interface AwsWorld {
+export interface AwsEnvironment {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /**
    * Whether the instance metadata service may be queried at its well-known address. Only a server
@@ -16,7 +16,7 @@ export interface AwsWorld {
 }
 
 /** The dependencies of the search for credentials. */
-export interface AwsHost extends AwsWorld {
+export interface AwsHost extends AwsEnvironment {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Reads a file. Returns undefined if it does not exist. */

@@ -1,6 +1,6 @@
 import { exec } from "node:child_process";
-import type { AwsWorld } from "./aws-host.ts";
-import { CredentialsError, type IssuedCredentials, readIssuedJson } from "./credentials.ts";
+import type { AwsEnvironment } from "./aws-host.ts";
+import { CredentialsError, type IssuedCredentials, parseCredentialsJson } from "./credentials.ts";
 
 const TIMEOUT_MS = 60_000;
 const OUTPUT_BYTES_MAX = 256 * 1024;
@@ -14,7 +14,7 @@ const OUTPUT_BYTES_MAX = 256 * 1024;
 export async function runCredentialProcess(
   command: string,
   profile: string,
-  { environment }: AwsWorld,
+  { environment }: AwsEnvironment,
 ): Promise<IssuedCredentials> {
   const origin = `The credential_process of the profile "${profile}"`;
   // Use SIGKILL: all requests wait for this program to exit, and it may ignore SIGTERM.
@@ -33,5 +33,5 @@ export async function runCredentialProcess(
     });
     child.stdin?.end();
   });
-  return readIssuedJson(output, origin);
+  return parseCredentialsJson(output, origin);
 }

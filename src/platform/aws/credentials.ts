@@ -95,13 +95,13 @@ export class CredentialCache<Kept extends object = Credentials>
       return this.#loading;
     }
     this.#nextLoadAtMs = Infinity;
-    this.#loading = this.#ask().finally(() => {
+    this.#loading = this.#fetch().finally(() => {
       this.#nextLoadAtMs = clock.monotonicMs() + PAUSE_MS;
     });
     return this.#loading;
   }
 
-  async #ask(): Promise<Kept> {
+  async #fetch(): Promise<Kept> {
     const issued = await this.#source();
     const nowMs = this.#host.clock.nowMs();
     const { expiresAtMs = Infinity } = issued;
@@ -131,7 +131,7 @@ export function keyPair(
  * @param origin the name of the service or program, for error messages
  * @throws CredentialsError
  */
-export function readIssued(
+export function readIssuedCredentials(
   field: (name: string) => string | undefined,
   origin: string,
 ): IssuedCredentials {
@@ -148,14 +148,14 @@ export function readIssued(
 }
 
 /** Reads credentials from a JSON object. Errors do not quote the text, which may contain keys. */
-export function readIssuedJson(text: string, origin: string): IssuedCredentials {
+export function parseCredentialsJson(text: string, origin: string): IssuedCredentials {
   let fields: Readonly<Record<string, unknown>>;
   try {
     fields = Object(JSON.parse(text.trim()));
   } catch {
     throw new CredentialsError(`${origin} did not answer with JSON`);
   }
-  return readIssued(
+  return readIssuedCredentials(
     (name) => (typeof fields[name] === "string" ? fields[name] : undefined),
     origin,
   );

@@ -1,4 +1,4 @@
-import type { AwsWorld } from "./aws-host.ts";
+import type { AwsEnvironment } from "./aws-host.ts";
 
 const PARTITION_DOMAINS = [
   ["cn-", "amazonaws.com.cn"],
@@ -16,7 +16,7 @@ const PARTITION_DOMAINS = [
 export function endpointOf(
   service: "lambda" | "s3" | "sts",
   region: string,
-  environment: AwsWorld["environment"],
+  environment: AwsEnvironment["environment"],
 ): string {
   // Regions outside the commercial AWS partition have different domains.
   const domain = PARTITION_DOMAINS.find(([prefix]) => region.startsWith(prefix))?.[1];

@@ -7,7 +7,7 @@ import {
   keyPair,
 } from "./credentials.ts";
 import { containerRole, instanceRole } from "./machine-roles.ts";
-import { profileSource, type Search, variableKeys } from "./profile-source.ts";
+import { type CredentialSearch, environmentCredentials, profileSource } from "./profile-source.ts";
 import { readProfiles } from "./profiles.ts";
 import { assumeRoleWithToken } from "./sts.ts";
 
@@ -53,7 +53,7 @@ export function findRegion(profile: string | undefined, host: AwsHost): string |
 function chooseSource(settings: CredentialSettings, host: AwsHost): CredentialSource {
   const configured = keyPair(settings.accessKeyId, settings.secretAccessKey, settings.sessionToken);
   if (configured !== undefined) return () => Promise.resolve(configured);
-  const inherited = settings.profile ? undefined : variableKeys(host);
+  const inherited = settings.profile ? undefined : environmentCredentials(host);
   if (inherited !== undefined) return inherited;
   const search = { host, profiles: readProfiles(host), region: settings.region };
   const name = settings.profile || host.environment["AWS_PROFILE"] || "default";
@@ -66,7 +66,7 @@ function chooseSource(settings: CredentialSettings, host: AwsHost): CredentialSo
   );
 }
 
-function webIdentity({ host, region }: Search): CredentialSource | undefined {
+function webIdentity({ host, region }: CredentialSearch): CredentialSource | undefined {
   const { environment } = host;
   const tokenFile = environment["AWS_WEB_IDENTITY_TOKEN_FILE"];
   if (!tokenFile) return undefined;

@@ -3,8 +3,13 @@
  * they expire), service endpoints and request signatures. The object stores of Google and Azure use
  * the same code to fetch and cache their tokens.
  */
-export { askService, isTemporary, type ServiceRequest, serviceUrl } from "./ask-service.ts";
-export type { AwsHost, AwsWorld } from "./aws-host.ts";
+export {
+  type CredentialServiceRequest,
+  callCredentialService,
+  isTemporaryStatus,
+  serviceUrl,
+} from "./ask-service.ts";
+export type { AwsEnvironment, AwsHost } from "./aws-host.ts";
 export { readTextFile } from "./aws-host.ts";
 export { CredentialCache, type CredentialProvider, CredentialsError } from "./credentials.ts";
 export { endpointOf } from "./endpoints.ts";
@@ -17,4 +22,4 @@ export {
   signRequest,
 } from "./sign-request.ts";
 export { assumeRole } from "./sts.ts";
-export { hasEnd, insideElements, textOfElement } from "./xml-text.ts";
+export { contentsOfElements, isRootClosed, textOfElement } from "./xml-text.ts";

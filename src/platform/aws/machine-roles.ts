@@ -1,7 +1,12 @@
 /** The role of the container (ECS, EKS Pod Identity) or of the instance (EC2) that a node is in. */
-import { askService, isTemporary, type ServiceRequest, serviceUrl } from "./ask-service.ts";
-import type { AwsHost, AwsWorld } from "./aws-host.ts";
-import { type CredentialSource, CredentialsError, readIssuedJson } from "./credentials.ts";
+import {
+  type CredentialServiceRequest,
+  callCredentialService,
+  isTemporaryStatus,
+  serviceUrl,
+} from "./ask-service.ts";
+import type { AwsEnvironment, AwsHost } from "./aws-host.ts";
+import { type CredentialSource, CredentialsError, parseCredentialsJson } from "./credentials.ts";
 
 const ECS_ADDRESS = "http://169.254.170.2";
 /** Hosts that may get a container's token without TLS: this machine, and the agents of AWS. */
@@ -12,7 +17,7 @@ const CONTAINER = "The credentials endpoint of the container";
 const INSTANCE = "The instance metadata service";
 
 /** Returns the container's credentials endpoint from the environment variables, if they name it. */
-export function containerUrl({ environment }: AwsWorld): URL | undefined {
+export function containerUrl({ environment }: AwsEnvironment): URL | undefined {
   const path = environment["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"];
   const address = path ? ECS_ADDRESS + path : environment["AWS_CONTAINER_CREDENTIALS_FULL_URI"];
   if (!address) return undefined;
@@ -33,12 +38,12 @@ export function containerRole(host: AwsHost): CredentialSource | undefined {
     if (file && !token) throw new CredentialsError(`Cannot read the container's token ${file}`);
     const headers = token ? { authorization: token.trim() } : {};
     const text = await read({ origin: CONTAINER, method: "GET", url, headers }, host);
-    return readIssuedJson(text, CONTAINER);
+    return parseCredentialsJson(text, CONTAINER);
   };
 }
 
 /** Returns the URL of the instance metadata service, or undefined if it must not be queried. */
-export function instanceUrl({ environment, mayAskInstance }: AwsWorld): URL | undefined {
+export function instanceUrl({ environment, mayAskInstance }: AwsEnvironment): URL | undefined {
   if (environment["AWS_EC2_METADATA_DISABLED"]?.toLowerCase() === "true") return undefined;
   const name = "AWS_EC2_METADATA_SERVICE_ENDPOINT";
   const given = environment[name];
@@ -55,21 +60,24 @@ export function instanceUrl({ environment, mayAskInstance }: AwsWorld): URL | un
 export function instanceRole(host: AwsHost): CredentialSource | undefined {
   const base = instanceUrl(host);
   if (base === undefined) return undefined;
-  const ask = (method: "GET" | "PUT", path: string, headers: ServiceRequest["headers"]) =>
+  const ask = (method: "GET" | "PUT", path: string, headers: CredentialServiceRequest["headers"]) =>
     read({ origin: INSTANCE, method, url: new URL(path, base), headers }, host);
   return async () => {
     const lifetime = { "x-aws-ec2-metadata-token-ttl-seconds": "60" };
     const token = await ask("PUT", "/latest/api/token", lifetime);
     const headers = { "x-aws-ec2-metadata-token": token.trim() };
     const [role = ""] = (await ask("GET", ROLES_PATH, headers)).trim().split("\n", 1);
-    return readIssuedJson(await ask("GET", ROLES_PATH + role, headers), INSTANCE);
+    return parseCredentialsJson(await ask("GET", ROLES_PATH + role, headers), INSTANCE);
   };
 }
 
-async function read(request: Omit<ServiceRequest, "isLocal">, host: AwsHost): Promise<string> {
-  const { status, text } = await askService({ ...request, isLocal: true }, host);
+async function read(
+  request: Omit<CredentialServiceRequest, "isLocal">,
+  host: AwsHost,
+): Promise<string> {
+  const { status, text } = await callCredentialService({ ...request, isLocal: true }, host);
   if (status === 200) return text;
   const hasNoRole = status === 404 && request.url.pathname === ROLES_PATH;
   const reason = hasNoRole ? "says that this instance has no role" : `answered with ${status}`;
-  throw new CredentialsError(`${request.origin} ${reason}`, isTemporary(status));
+  throw new CredentialsError(`${request.origin} ${reason}`, isTemporaryStatus(status));
 }

@@ -7,7 +7,7 @@ import type { Profile, Profiles } from "./profiles.ts";
 import { assumeRole, assumeRoleWithToken } from "./sts.ts";
 
 /** The inputs of one search for credentials. */
-export interface Search {
+export interface CredentialSearch {
   readonly host: AwsHost;
   readonly profiles: Profiles;
   /** The region whose STS endpoint is used. */
@@ -15,7 +15,7 @@ export interface Search {
 }
 
 /** Returns a source for the keys in `AWS_ACCESS_KEY_ID` and related variables, if they are set. */
-export function variableKeys({ environment }: AwsHost): CredentialSource | undefined {
+export function environmentCredentials({ environment }: AwsHost): CredentialSource | undefined {
   const keys = keyPair(
     environment["AWS_ACCESS_KEY_ID"]?.trim(),
     environment["AWS_SECRET_ACCESS_KEY"]?.trim(),
@@ -25,7 +25,7 @@ export function variableKeys({ environment }: AwsHost): CredentialSource | undef
 }
 
 const NAMED_SOURCES = new Map([
-  ["Environment", variableKeys],
+  ["Environment", environmentCredentials],
   ["EcsContainer", containerRole],
   ["Ec2InstanceMetadata", instanceRole],
 ]);
@@ -37,12 +37,12 @@ const NAMED_SOURCES = new Map([
  */
 export function profileSource(
   name: string,
-  search: Search,
+  search: CredentialSearch,
   users: readonly string[] = [],
 ): CredentialSource | undefined {
   const { host, profiles } = search;
   const profile = profiles.byName.get(name);
-  if (profile === undefined) throw unusable(name, `is not in ${profiles.places}`);
+  if (profile === undefined) throw unusable(name, `is not in ${profiles.filePaths}`);
   const keys = keysOf(name, profile);
   // A profile with keys ends the chain, so it may name itself as its `source_profile`.
   if (keys !== undefined && users.length > 0) return keys;
@@ -74,7 +74,11 @@ function keysOf(name: string, profile: Profile): CredentialSource | undefined {
 }
 
 /** @param chain ends with the name of this profile */
-function roleSource(profile: Profile, search: Search, chain: readonly string[]): CredentialSource {
+function roleSource(
+  profile: Profile,
+  search: CredentialSearch,
+  chain: readonly string[],
+): CredentialSource {
   const { host, region } = search;
   const name = chain.at(-1) ?? "";
   const role = {

@@ -8,7 +8,7 @@ export type Profile = ReadonlyMap<string, string>;
 export interface Profiles {
   readonly byName: ReadonlyMap<string, Profile>;
   /** The paths of the two files, for error messages. */
-  readonly places: string;
+  readonly filePaths: string;
 }
 
 /** Reads both files. The credentials file takes precedence over the config file. */
@@ -33,7 +33,7 @@ export function readProfiles(host: Pick<AwsHost, "environment" | "readFile">): P
   for (const [name, values] of readSections(host.readFile(credentialsPath) ?? "")) {
     add(name, values);
   }
-  return { byName, places: `${configPath} or ${credentialsPath}` };
+  return { byName, filePaths: `${configPath} or ${credentialsPath}` };
 }
 
 /**

@@ -23,7 +23,7 @@ export interface UnsignedRequest {
 }
 
 /** The inputs of a signature other than the request. */
-export interface SigningFacts {
+export interface SigningContext {
   readonly credentials: Credentials;
   readonly service: "kafka-cluster" | "lambda" | "s3" | "sts";
   readonly region: string;
@@ -34,9 +34,12 @@ export interface SigningFacts {
 const ALGORITHM = "AWS4-HMAC-SHA256";
 
 /** Returns all headers to send: those of the request, plus the signature headers. */
-export function signRequest(request: UnsignedRequest, facts: SigningFacts): Record<string, string> {
-  const { credentials, service } = facts;
-  const { time, scope } = scopeOf(facts);
+export function signRequest(
+  request: UnsignedRequest,
+  context: SigningContext,
+): Record<string, string> {
+  const { credentials, service } = context;
+  const { time, scope } = scopeOf(context);
   const { sessionToken } = credentials;
   const headers: Record<string, string> = {
     ...request.headers,
@@ -44,7 +47,7 @@ export function signRequest(request: UnsignedRequest, facts: SigningFacts): Reco
     "x-amz-date": time,
     ...(sessionToken === undefined ? {} : { "x-amz-security-token": sessionToken }),
   };
-  const { signedHeaders, signature } = sign({ ...request, headers }, facts);
+  const { signedHeaders, signature } = sign({ ...request, headers }, context);
   headers["authorization"] =
     `${ALGORITHM} Credential=${credentials.accessKeyId}/${scope}, ` +
     `SignedHeaders=${signedHeaders}, Signature=${signature}`;
@@ -60,10 +63,10 @@ export function presignQuery(
     readonly query: UnsignedRequest["query"];
     readonly seconds: number;
   },
-  facts: SigningFacts,
+  context: SigningContext,
 ): Record<string, string> {
-  const { accessKeyId, sessionToken } = facts.credentials;
-  const { time, scope } = scopeOf(facts);
+  const { accessKeyId, sessionToken } = context.credentials;
+  const { time, scope } = scopeOf(context);
   const query = {
     ...wanted.query,
     "X-Amz-Algorithm": ALGORITHM,
@@ -75,23 +78,23 @@ export function presignQuery(
   };
   const headers = { host: wanted.host };
   const request = { method: "GET", path: "/", query, headers, bodySha256: sha256("") };
-  return { ...query, "X-Amz-Signature": sign(request, facts).signature };
+  return { ...query, "X-Amz-Signature": sign(request, context).signature };
 }
 
-function scopeOf({ service, region, nowMs }: SigningFacts) {
+function scopeOf({ service, region, nowMs }: SigningContext) {
   const time = new Date(nowMs).toISOString().replace(/[-:]|\.\d{3}/g, "");
   return { time, scope: `${time.slice(0, 8)}/${region}/${service}/aws4_request` };
 }
 
-function sign(request: UnsignedRequest, facts: SigningFacts) {
+function sign(request: UnsignedRequest, context: SigningContext) {
   const { headers } = request;
-  const { time, scope } = scopeOf(facts);
+  const { time, scope } = scopeOf(context);
   const names = Object.keys(headers).sort();
   const signedHeaders = names.join(";");
   const canonical = [
     request.method,
     // All services but S3 sign the path encoded a second time.
-    facts.service === "s3" ? request.path : encodePath(request.path),
+    context.service === "s3" ? request.path : encodePath(request.path),
     encodeQuery(request.query),
     ...names.map((name) => `${name}:${(headers[name] ?? "").trim().replace(/\s+/g, " ")}`),
     "",
@@ -99,7 +102,7 @@ function sign(request: UnsignedRequest, facts: SigningFacts) {
     request.bodySha256,
   ].join("\n");
   const text = [ALGORITHM, time, scope, sha256(canonical)].join("\n");
-  const key = signingKey(facts.credentials.secretAccessKey, scope);
+  const key = signingKey(context.credentials.secretAccessKey, scope);
   return { signedHeaders, signature: createHmac("sha256", key).update(text).digest("hex") };
 }
 

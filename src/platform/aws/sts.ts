@@ -1,8 +1,8 @@
 /** Temporary credentials of a role, from the AWS Security Token Service. */
 import { hash } from "node:crypto";
-import { askService, isTemporary, serviceUrl } from "./ask-service.ts";
+import { callCredentialService, isTemporaryStatus, serviceUrl } from "./ask-service.ts";
 import type { AwsHost } from "./aws-host.ts";
-import { CredentialsError, type IssuedCredentials, readIssued } from "./credentials.ts";
+import { CredentialsError, type IssuedCredentials, readIssuedCredentials } from "./credentials.ts";
 import { endpointOf } from "./endpoints.ts";
 import { type Credentials, encodeQuery, signRequest } from "./sign-request.ts";
 import { textOfElement } from "./xml-text.ts";
@@ -28,7 +28,7 @@ export function assumeRole(
   host: AwsHost,
 ): Promise<IssuedCredentials> {
   const external = role.externalId ? { ExternalId: role.externalId } : {};
-  return askSts(role, { fields: { Action: "AssumeRole", ...external }, credentials }, host);
+  return callSts(role, { fields: { Action: "AssumeRole", ...external }, credentials }, host);
 }
 
 /**
@@ -44,18 +44,18 @@ export async function assumeRoleWithToken(
   const token = host.readFile(tokenFile)?.trim();
   if (!token) throw new CredentialsError(`Cannot read a web identity token from ${tokenFile}`);
   const fields = { Action: "AssumeRoleWithWebIdentity", WebIdentityToken: token };
-  return await askSts(role, { fields }, host);
+  return await callSts(role, { fields }, host);
 }
 
-interface Question {
+interface StsRequest {
   readonly fields: Readonly<Record<string, string>>;
   /** The credentials that sign the request. Without them, it is sent unsigned. */
   readonly credentials?: Credentials;
 }
 
-async function askSts(
+async function callSts(
   { roleArn, region, sessionName, durationSeconds }: RoleRequest,
-  { fields, credentials }: Question,
+  { fields, credentials }: StsRequest,
   host: AwsHost,
 ): Promise<IssuedCredentials> {
   const nowMs = host.clock.nowMs();
@@ -78,14 +78,15 @@ async function askSts(
           { credentials, service: "sts", region, nowMs },
         );
   const request = { origin: "STS", method: "POST", url, headers, body, isLocal: false } as const;
-  const { status, text } = await askService(request, host);
-  if (status === 200) return readIssued((name) => textOfElement(text, name)?.trim(), "STS");
+  const { status, text } = await callCredentialService(request, host);
+  if (status === 200)
+    return readIssuedCredentials((name) => textOfElement(text, name)?.trim(), "STS");
   const code = textOfElement(text, "Code") ?? `status ${status}`;
   // Keep only the first line: after a wrong signature, STS quotes the request with its session
   // token.
   const [message = ""] = (textOfElement(text, "Message") ?? "").split("\n", 1);
   throw new CredentialsError(
     `STS refused the role ${roleArn}: ${code} ${message}`.trim(),
-    isTemporary(status) || code === "Throttling" || code === "IDPCommunicationError",
+    isTemporaryStatus(status) || code === "Throttling" || code === "IDPCommunicationError",
   );
 }

@@ -21,7 +21,7 @@ export function textOfElement(xml: string, name: string): string | undefined {
 }
 
 /** Returns the raw content of every element with this name. Such elements must not be nested. */
-export function insideElements(xml: string, name: string): string[] {
+export function contentsOfElements(xml: string, name: string): string[] {
   const found: string[] = [];
   let position = 0;
   for (;;) {
@@ -34,7 +34,7 @@ export function insideElements(xml: string, name: string): string[] {
 }
 
 /** Whether the root element is closed, which shows that the document is not truncated. */
-export function hasEnd(xml: string, root: string): boolean {
+export function isRootClosed(xml: string, root: string): boolean {
   return new RegExp(`</(\\w+:)?${root}\\s*>|<(\\w+:)?${root}\\b[^<>]*/>`).test(xml);
 }
 

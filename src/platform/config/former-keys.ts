@@ -20,7 +20,7 @@ interface FormerKeys {
   readonly stops?: true;
 }
 
-export interface Verdict {
+export interface FormerKeyVerdict {
   readonly level: "warn" | "refuse";
   readonly message: string;
 }
@@ -141,7 +141,7 @@ let byName: ReadonlyMap<string, FormerKeys> | undefined;
 export function judgeFormerKey(
   { key, value, origin }: Setting,
   isSet: (key: string) => boolean,
-): Verdict | undefined {
+): FormerKeyVerdict | undefined {
   if (key === "bifrost.default-provider" && value === "local") {
     const message = `"${key}" has no effect: Stet has one kind of log, also on a single node`;
     return { level: "warn", message };
@@ -149,17 +149,18 @@ export function judgeFormerKey(
   const former = findKey(key) === undefined ? findFormer(key) : undefined;
   if (former === undefined) return undefined;
   const { successor, risk, stops } = former;
-  const fact = `"${key}" has no effect`;
+  const noEffect = `"${key}" has no effect`;
   if (successor === undefined) {
     return {
       level: "warn",
-      message: `${fact}: it is a setting of Restate that Stet does not have`,
+      message: `${noEffect}: it is a setting of Restate that Stet does not have`,
     };
   }
-  if (isSet(successor)) return { level: "warn", message: `${fact}: "${successor}" replaces it` };
+  if (isSet(successor))
+    return { level: "warn", message: `${noEffect}: "${successor}" replaces it` };
   const advice = `${risk === undefined ? "" : `, so ${risk}`}. Set "${successor}" instead`;
   if (stops) return { level: "refuse", message: `"${key}" (${origin}) has no effect${advice}` };
-  return { level: "warn", message: `${fact}${advice}` };
+  return { level: "warn", message: `${noEffect}${advice}` };
 }
 
 function findFormer(written: string): FormerKeys | undefined {

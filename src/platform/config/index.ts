@@ -15,6 +15,6 @@ export type { ListenerConfiguration } from "./listener.ts";
 export type { ConfigurationSources, LoadedConfiguration } from "./load.ts";
 export { loadConfiguration } from "./load.ts";
 export { OPEN_PEERS_FILE } from "./own-certificate.ts";
-export { formerRanksOf } from "./presets.ts";
+export { formerPresetPrecedencesOf } from "./presets.ts";
 export { maskDestination, STORE_URLS } from "./snapshots-section.ts";
 export { suggestKey } from "./suggestion.ts";

@@ -1,7 +1,7 @@
 import { Secret } from "#base/secret";
 import { MESSAGE_BYTES_MAX } from "#base/size-limits";
 import type { ConfigurationNotice } from "./load.ts";
-import { type Surroundings, settleTls } from "./own-certificate.ts";
+import { type ConfigurationContext, resolveTlsDefaults } from "./own-certificate.ts";
 import type { FileValues } from "./schema.ts";
 import { CLUSTER_NAME_HEADER } from "./secret-leaf.ts";
 
@@ -12,9 +12,9 @@ const AWAITED_FUTURE_DEPTH_MAX = 1_000;
  * Fills unset values from other sections: listeners inherit from the root, and message limits from
  * `[networking]`, which also caps them. Values above a node's hard limits are clamped.
  */
-export function inherit(given: FileValues, surroundings: Surroundings): FileValues {
+export function inheritSettings(given: FileValues, surroundings: ConfigurationContext): FileValues {
   const nodeName = given["node-name"] ?? surroundings.hostName;
-  const values = settleTls({ ...given, "node-name": nodeName }, surroundings);
+  const values = resolveTlsDefaults({ ...given, "node-name": nodeName }, surroundings);
   const messageBytesMax = Math.min(values.networking["message-size-limit"], MESSAGE_BYTES_MAX);
   const cap = (bytes: number | undefined): number =>
     Math.min(bytes ?? messageBytesMax, messageBytesMax);
@@ -61,7 +61,7 @@ export function inherit(given: FileValues, surroundings: Surroundings): FileValu
  * Returns a warning for each value above a node's hard limit, naming the value that applies
  * instead.
  */
-export function noticesOfCuts(values: FileValues): ConfigurationNotice[] {
+export function noticesOfClampedValues(values: FileValues): ConfigurationNotice[] {
   const bytes = values.networking["message-size-limit"];
   const depth = values.worker.invoker["max-awaited-future-depth"];
   const cuts = [
@@ -78,16 +78,20 @@ export function noticesOfCuts(values: FileValues): ConfigurationNotice[] {
 }
 
 /** Keys of listeners that `[ingress]` and `[admin]` take from the root section. */
-export const INHERITED = ["bind-ip", "listen-mode", "use-random-ports", "advertised-host"] as const;
+export const INHERITED_LISTENER_KEYS = [
+  "bind-ip",
+  "listen-mode",
+  "use-random-ports",
+  "advertised-host",
+] as const;
 
 function inheritListener<Section extends FileValues["ingress"] | FileValues["admin"]>(
   section: Section,
   root: FileValues,
 ): Section {
-  const inherited = INHERITED.filter((key) => section[key] === undefined).map((key) => [
-    key,
-    root[key],
-  ]);
+  const inherited = INHERITED_LISTENER_KEYS.filter((key) => section[key] === undefined).map(
+    (key) => [key, root[key]],
+  );
   const present = inherited.filter(([, value]) => value !== undefined);
   // Keys and value types are those of the section: both share `listenerShape` with the root.
   return { ...section, ...(Object.fromEntries(present) as Partial<Section>) };

@@ -7,7 +7,7 @@ import { ValueError } from "./value-error.ts";
 const ACCEPTED = "a list of tables, each with its own name, brokers, and properties of librdkafka";
 const SHOWN = /^(name|brokers|security\.protocol|sasl\.mechanisms?|\w+\.id|.*\.(location|ms))$/;
 
-export interface ConfiguredCluster {
+export interface ConfiguredKafkaCluster {
   readonly name: string;
   readonly properties: GuardedOptions;
 }
@@ -16,8 +16,8 @@ export interface ConfiguredCluster {
  * The codec of `[[ingress.kafka-clusters]]`. It prints only properties that are known not to be
  * secret.
  */
-export function kafkaClusters(): ReturnType<typeof leaf<readonly ConfiguredCluster[]>> {
-  return leaf<readonly ConfiguredCluster[]>(
+export function kafkaClusters(): ReturnType<typeof leaf<readonly ConfiguredKafkaCluster[]>> {
+  return leaf<readonly ConfiguredKafkaCluster[]>(
     ACCEPTED,
     (value) => {
       if (!Array.isArray(value)) throw new ValueError(ACCEPTED, "no list");
@@ -31,7 +31,7 @@ export function kafkaClusters(): ReturnType<typeof leaf<readonly ConfiguredClust
 }
 
 // Errors never quote the table, since it may hold a password.
-function readCluster(table: unknown): ConfiguredCluster {
+function readCluster(table: unknown): ConfiguredKafkaCluster {
   const { name, brokers, ...others } = (table ?? {}) as Record<string, unknown>;
   if (typeof name !== "string" || name === "") throw new ValueError(ACCEPTED, "one without name");
   const properties = Object.fromEntries(flatten(others, ""));
@@ -65,7 +65,7 @@ function flatten(table: object, prefix: string): [string, string][] {
   });
 }
 
-function printCluster({ name, properties }: ConfiguredCluster): object {
+function printCluster({ name, properties }: ConfiguredKafkaCluster): object {
   const { "metadata.broker.list": list, ...others } = properties;
   const all = Object.entries({
     name,

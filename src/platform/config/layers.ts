@@ -48,7 +48,7 @@ const NOT_KEYS = new Set([
  * Variables of the CLI. The manual tells users to export them, and to start nodes in the same
  * shell.
  */
-const OF_COMMANDS =
+const CLI_VARIABLES =
   /^RESTATE_((ADMIN|INGRESS)_URL|AUTH_TOKEN|ENVIRONMENT|HOST(_SCHEME)?|CLI_CONFIG(_HOME)?)$/;
 
 /** Matches the variables that Kubernetes sets for a Service called `stet` or `restate`. */
@@ -56,7 +56,7 @@ const SERVICE_LINK =
   /^(?:STET|RESTATE)(?:_[A-Z0-9_]+)?_(?:SERVICE_(?:HOST|PORT.*)|PORT(?:_\d+_.*)?)$/;
 
 /** Reads the settings of a TOML file. Values keep their TOML types. */
-export function readFileLayer(source: string, path: string, isLeaf: KeyTest): Setting[] {
+export function readFileLayer(source: string, path: string, isLeaf: LeafKeyPredicate): Setting[] {
   const origin = `file "${path}"`;
   try {
     return flatten(parseToml(source), { prefix: "", origin, isLeaf });
@@ -66,7 +66,7 @@ export function readFileLayer(source: string, path: string, isLeaf: KeyTest): Se
 }
 
 /** Returns true if a table below `key` is that key's value, rather than further keys. */
-export type KeyTest = (key: string) => boolean;
+export type LeafKeyPredicate = (key: string) => boolean;
 
 /**
  * Reads settings from environment variables such as `STET_WORKER__INVOKER__ABORT_TIMEOUT`. Later
@@ -75,7 +75,7 @@ export type KeyTest = (key: string) => boolean;
  */
 export function readEnvironmentLayer(
   environment: Readonly<Record<string, string | undefined>>,
-  isLeaf: KeyTest,
+  isLeaf: LeafKeyPredicate,
   prefixes: readonly string[] = ["RESTATE_", "", "STET_"],
 ): Setting[] {
   const settings: Setting[] = [];
@@ -100,7 +100,7 @@ export function readEnvironmentLayer(
   };
 
   const variables = Object.keys(environment)
-    .filter((name) => !NOT_KEYS.has(name) && !OF_COMMANDS.test(name))
+    .filter((name) => !NOT_KEYS.has(name) && !CLI_VARIABLES.test(name))
     .sort();
   for (const prefix of prefixes) {
     for (const variable of variables) {
@@ -142,14 +142,14 @@ function keyOfVariable(variable: string, prefix: string): string | undefined {
 
 function flatten(
   value: object,
-  place: { readonly prefix: string; readonly origin: string; readonly isLeaf: KeyTest },
+  context: { readonly prefix: string; readonly origin: string; readonly isLeaf: LeafKeyPredicate },
 ): Setting[] {
   return Object.entries(value).flatMap(([name, child]: [string, unknown]): Setting[] => {
-    const key = place.prefix === "" ? name : `${place.prefix}.${name}`;
+    const key = context.prefix === "" ? name : `${context.prefix}.${name}`;
     const isTable = typeof child === "object" && child !== null && !Array.isArray(child);
-    if (!isTable || place.isLeaf(key) || child instanceof Date) {
-      return [{ key, value: child, origin: place.origin, mayBeForeign: false }];
+    if (!isTable || context.isLeaf(key) || child instanceof Date) {
+      return [{ key, value: child, origin: context.origin, mayBeForeign: false }];
     }
-    return flatten(child, { ...place, prefix: key });
+    return flatten(child, { ...context, prefix: key });
   });
 }

@@ -11,7 +11,7 @@ const FOLDER_NAME_MAX = 255;
 // flags, and encoding prints them for `--dump-config`. Variables and flags are strings, so every
 // kind accepts strings.
 
-export type Leaf<T> = z.ZodCodec<z.ZodUnknown, z.ZodType<T>>;
+export type SettingCodec<T> = z.ZodCodec<z.ZodUnknown, z.ZodType<T>>;
 
 /** A human-readable description of the values that each codec accepts. */
 const ACCEPTED = new WeakMap<z.ZodType, string>();
@@ -28,7 +28,7 @@ interface Bounds {
 }
 
 /** A duration, decoded to milliseconds. */
-export function duration(bounds: Bounds = {}): Leaf<number> {
+export function duration(bounds: Bounds = {}): SettingCodec<number> {
   return leaf(
     describeRange("a duration", bounds, formatDuration),
     (value) => within(parseDurationMs(value), value, bounds, formatDuration),
@@ -37,7 +37,7 @@ export function duration(bounds: Bounds = {}): Leaf<number> {
 }
 
 /** An amount of memory or disk space, decoded to bytes. */
-export function byteSize(bounds: Bounds = {}): Leaf<number> {
+export function byteSize(bounds: Bounds = {}): SettingCodec<number> {
   return leaf(
     describeRange("a size", bounds, formatByteSize),
     (value) => within(parseByteSize(value), value, bounds, formatByteSize),
@@ -45,7 +45,7 @@ export function byteSize(bounds: Bounds = {}): Leaf<number> {
   );
 }
 
-export function integer(bounds: Bounds = {}): Leaf<number> {
+export function integer(bounds: Bounds = {}): SettingCodec<number> {
   return leaf(describeRange("a whole number", bounds, String), (value) => {
     const number = toNumber(value);
     if (!Number.isSafeInteger(number)) throw new ValueError("a whole number", value);
@@ -53,7 +53,7 @@ export function integer(bounds: Bounds = {}): Leaf<number> {
   });
 }
 
-export function decimal(bounds: Bounds = {}): Leaf<number> {
+export function decimal(bounds: Bounds = {}): SettingCodec<number> {
   return leaf(describeRange("a number", bounds, String), (value) => {
     const number = toNumber(value);
     if (!Number.isFinite(number)) throw new ValueError("a number", value);
@@ -62,7 +62,7 @@ export function decimal(bounds: Bounds = {}): Leaf<number> {
 }
 
 /** A whole number, or the word `unlimited`, which is decoded to `Infinity`. */
-export function integerOrUnlimited(bounds: Bounds = {}): Leaf<number> {
+export function integerOrUnlimited(bounds: Bounds = {}): SettingCodec<number> {
   const bounded = integer(bounds);
   return leaf(
     `${acceptedBy(bounded)}, or unlimited`,
@@ -72,7 +72,7 @@ export function integerOrUnlimited(bounds: Bounds = {}): Leaf<number> {
 }
 
 /** A whole number, or the word `auto`. */
-export function integerOrAuto(bounds: Bounds = {}): Leaf<number | "auto"> {
+export function integerOrAuto(bounds: Bounds = {}): SettingCodec<number | "auto"> {
   const bounded = integer(bounds);
   return leaf(`${acceptedBy(bounded)}, or auto`, (value) =>
     value === "auto" ? value : bounded.parse(value),
@@ -83,7 +83,7 @@ export function integerOrAuto(bounds: Bounds = {}): Leaf<number | "auto"> {
  * A name that is also used for a folder: it has no control characters, and its encoding by
  * `folderOf` must be short enough.
  */
-export function folderName(): Leaf<string> {
+export function folderName(): SettingCodec<string> {
   const accepted = "a text without control characters, short enough for the name of a folder";
   return leaf(accepted, (value) => {
     const isName = typeof value === "string" && /^[^\p{C}]+$/u.test(value);
@@ -100,7 +100,7 @@ export function folderOf(name: string): string {
   );
 }
 
-export function toggle(): Leaf<boolean> {
+export function toggle(): SettingCodec<boolean> {
   return leaf("true or false", (value) => {
     if (value === true || value === "true") return true;
     if (value === false || value === "false") return false;
@@ -109,7 +109,7 @@ export function toggle(): Leaf<boolean> {
 }
 
 /** Any text that is not empty. */
-export function text(): Leaf<string> {
+export function text(): SettingCodec<string> {
   return leaf("a text", (value) => {
     if (typeof value === "number" || typeof value === "boolean") return String(value);
     if (typeof value !== "string" || value === "") throw new ValueError("a text", value);
@@ -117,7 +117,7 @@ export function text(): Leaf<string> {
   });
 }
 
-export function choice<const Word extends string>(words: readonly Word[]): Leaf<Word> {
+export function choice<const Word extends string>(words: readonly Word[]): SettingCodec<Word> {
   const accepted = words.length === 1 ? `only ${words[0]}` : `one of ${words.join(", ")}`;
   return leaf(accepted, (value) => {
     const word = words.find((candidate) => candidate === value);
@@ -130,7 +130,7 @@ export function choice<const Word extends string>(words: readonly Word[]): Leaf<
  * A list. A single value is rejected rather than wrapped, since a forgotten bracket is a likely
  * mistake.
  */
-export function list<T>(item: Leaf<T>): Leaf<readonly T[]> {
+export function list<T>(item: SettingCodec<T>): SettingCodec<readonly T[]> {
   const accepted =
     acceptedBy(item) === "a text" ? "a list of texts" : `a list: ${acceptedBy(item)}`;
   return leaf(accepted, (value) => {
@@ -142,7 +142,7 @@ export function list<T>(item: Leaf<T>): Leaf<readonly T[]> {
 /**
  * A list of addresses or other items without commas. It also accepts one comma-separated string.
  */
-export function texts(what = "addresses"): Leaf<readonly string[]> {
+export function texts(what = "addresses"): SettingCodec<readonly string[]> {
   const several = list(text());
   return leaf(`a list of ${what}, or a text with commas between them`, (value) =>
     typeof value === "string"
@@ -152,7 +152,7 @@ export function texts(what = "addresses"): Leaf<readonly string[]> {
 }
 
 /** A table of texts, such as headers. */
-export function textMap(): Leaf<Readonly<Record<string, string>>> {
+export function textMap(): SettingCodec<Readonly<Record<string, string>>> {
   return leaf("a table of names and texts", (value) => {
     if (typeof value !== "object" || value === null || Array.isArray(value)) {
       throw new ValueError("a table of names and texts", value);
@@ -171,8 +171,8 @@ export function leaf<T>(
   accepted: string,
   parse: (value: unknown) => T,
   print: (value: T) => unknown = (value) => value,
-): Leaf<T> {
-  const codec: Leaf<T> = z.codec(z.unknown(), z.custom<T>(), {
+): SettingCodec<T> {
+  const codec: SettingCodec<T> = z.codec(z.unknown(), z.custom<T>(), {
     decode(value, payload) {
       try {
         return parse(value);

@@ -5,12 +5,12 @@ import { ConfigurationError } from "./configuration-error.ts";
 import { NO_FILE, readConfigurationFile } from "./configuration-file.ts";
 import { findIgnored, IGNORED_KEYS, RENAMED_KEYS } from "./foreign-keys.ts";
 import { judgeFormerKey } from "./former-keys.ts";
-import { inherit, noticesOfCuts } from "./inherit.ts";
-import type { KeyTest, Setting } from "./layers.ts";
+import { inheritSettings, noticesOfClampedValues } from "./inherit.ts";
+import type { LeafKeyPredicate, Setting } from "./layers.ts";
 import { readEnvironmentLayer, readFileLayer, readFlagLayer } from "./layers.ts";
 import { METADATA_ADDRESSES } from "./metadata-addresses.ts";
-import { findTlsProblems, type Surroundings } from "./own-certificate.ts";
-import { type FormerRank, PRESET_PREFIX, withPresets } from "./presets.ts";
+import { type ConfigurationContext, findTlsProblems } from "./own-certificate.ts";
+import { type FormerPresetPrecedence, PRESET_PREFIX, withPresets } from "./presets.ts";
 import { isForeignProxy } from "./proxy-leaf.ts";
 import type { FileValues } from "./schema.ts";
 import { fileSchema, findKey, KNOWN_KEYS } from "./schema.ts";
@@ -18,7 +18,7 @@ import { suggestKey } from "./suggestion.ts";
 import { hasNoEffect } from "./without-effect.ts";
 
 /** Everything the configuration is read from; nothing else is consulted. */
-export interface ConfigurationSources extends Surroundings {
+export interface ConfigurationSources extends ConfigurationContext {
   /** Path given by `--config-file`; wins over `STET_CONFIG` and `RESTATE_CONFIG`. */
   readonly configFile?: string | undefined;
   /** Default values by configuration key. The file, the environment and flags override them. */
@@ -32,7 +32,7 @@ export interface ConfigurationSources extends Surroundings {
    */
   readonly omits?: ((key: string) => boolean) | undefined;
   /** Gives presets the precedence that they had in older packages, to find data from that time. */
-  readonly formerRank?: FormerRank | undefined;
+  readonly formerRank?: FormerPresetPrecedence | undefined;
   /** The number of nodes for `worker.threads = "auto"`. The default is 1. */
   readonly autoThreads?: number;
   /** Reads the configuration file, as raw bytes or as text. Called at most once. */
@@ -63,7 +63,7 @@ export interface LoadedConfiguration {
 export function loadConfiguration(sources: ConfigurationSources): LoadedConfiguration {
   const { environment, formerRank } = sources;
   const path = findFile(sources);
-  const isLeaf: KeyTest = (key) => findKey(key) !== undefined || isTableKey(key);
+  const isLeaf: LeafKeyPredicate = (key) => findKey(key) !== undefined || isTableKey(key);
   const presets = readEnvironmentLayer(environment, isLeaf, [PRESET_PREFIX]);
   const variables = readEnvironmentLayer(environment, isLeaf);
   const flags = readFlagLayer(sources.flags ?? {});
@@ -85,7 +85,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
   if (sorted.problems.length > 0 || parsed.data === undefined) {
     throw new ConfigurationError(sorted.problems);
   }
-  const values = inherit(parsed.data, { ...sources, production });
+  const values = inheritSettings(parsed.data, { ...sources, production });
   const lacking = [...findTlsProblems(values)].map(([key, message]) =>
     describe({ path: key.split("."), message }, sorted.used),
   );
@@ -95,7 +95,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
     ...sorted.notices,
     ...noticesOfFiles(sources),
     ...[inFile, variables].flatMap((layer) => noticesOfSpellings(layer, sorted.used)),
-    ...noticesOfCuts(parsed.data),
+    ...noticesOfClampedValues(parsed.data),
     ...noticesOfHidden(sorted.used),
     ...noticesOfRoles(values),
     ...noticesWithoutEffect(sorted.used, values, sources),
@@ -143,7 +143,7 @@ function noticesOfSpellings(
   return [...Map.groupBy(named, ({ key }) => key)].flatMap(([key, settings]) => {
     const winner = used.get(key);
     if (winner === undefined || settings.length < 2) return [];
-    if (new Set(settings.map(meaningOf)).size < 2) return [];
+    if (new Set(settings.map(canonicalValueOf)).size < 2) return [];
     const names = settings.map(({ name }) => name);
     const last = winner.origin === settings.at(-1)?.origin ? names.at(-1) : winner.origin;
     const message = `${names.join(" and ")} give "${key}" different values: the node uses ${last}`;
@@ -152,7 +152,7 @@ function noticesOfSpellings(
 }
 
 /** Returns a canonical form of a setting's value, so that `1m` and `60s` compare equal. */
-function meaningOf(setting: Setting): string {
+function canonicalValueOf(setting: Setting): string {
   const { data } = fileSchema.safeParse(nest(new Map([[setting.key, setting]]), false));
   return data === undefined ? JSON.stringify(setting.value) : printAt(data, setting.key);
 }
@@ -186,11 +186,11 @@ function noticesOfHidden(used: ReadonlyMap<string, Setting>): ConfigurationNotic
 function noticesWithoutEffect(
   used: ReadonlyMap<string, Setting>,
   values: FileValues,
-  surroundings: Surroundings,
+  surroundings: ConfigurationContext,
 ): ConfigurationNotice[] {
   const keys = [...used.keys()].filter(hasNoEffect);
   if (keys.length === 0) return [];
-  const defaults = inherit(fileSchema.parse({}), surroundings);
+  const defaults = inheritSettings(fileSchema.parse({}), surroundings);
   return keys
     .filter((key) => printAt(values, key) !== printAt(defaults, key))
     .map((key) => ({ level: "warn", key, message: `"${key}" has no effect in this version` }));

@@ -3,7 +3,7 @@ import { folderOf } from "./leaf.ts";
 import type { FileValues } from "./schema.ts";
 
 /** Inputs from outside the configuration on which the node name and the TLS settings depend. */
-export interface Surroundings {
+export interface ConfigurationContext {
   /** Default of `node-name`. */
   readonly hostName: string;
   readonly production?: boolean | undefined;
@@ -28,7 +28,10 @@ export const OPEN_PEERS_FILE = "open-peers";
  * Fills in the unset keys of `[tls]`. A node with a certificate from `stet access` uses TLS without
  * further settings, and trusts the authority that issued the certificate.
  */
-export function settleTls(values: FileValues, { production, hasFile }: Surroundings): FileValues {
+export function resolveTlsDefaults(
+  values: FileValues,
+  { production, hasFile }: ConfigurationContext,
+): FileValues {
   const { tls, admin } = values;
   const folder = accessFolderOf(values);
   const own = join(folder, "node.crt");

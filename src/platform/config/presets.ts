@@ -10,7 +10,7 @@ export const PRESET_PREFIX = "STET_PRESET_";
  * The precedence that presets had in older packages, which set them as `STET_` variables: above
  * everything except flags and other `STET_` variables, or above everything except flags.
  */
-export type FormerRank = "below-own-variables" | "below-flags";
+export type FormerPresetPrecedence = "below-own-variables" | "below-flags";
 
 /**
  * A preset for the first key would override the user's setting of the second key, so it is dropped.
@@ -27,7 +27,7 @@ export function withPresets(
   }: {
     readonly presets: readonly Setting[];
     readonly flags: readonly Setting[];
-    readonly formerRank: FormerRank | undefined;
+    readonly formerRank: FormerPresetPrecedence | undefined;
   },
 ): Setting[] {
   if (formerRank === "below-flags") return [...settings, ...presets];
@@ -42,7 +42,7 @@ export function withPresets(
 /**
  * Returns the precedences that this environment's presets may have had. Empty if it has no presets.
  */
-export function formerRanksOf(environment: object): readonly FormerRank[] {
+export function formerPresetPrecedencesOf(environment: object): readonly FormerPresetPrecedence[] {
   const names = Object.keys(environment).filter((name) => name.startsWith(PRESET_PREFIX));
   if (names.length === 0) return [];
   // The Helm chart and the Compose file set the node name. Their variables also override `envFrom`

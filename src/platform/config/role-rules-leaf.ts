@@ -6,14 +6,14 @@ import {
   type Role,
   type RoleRules,
 } from "#core/model/role-names";
-import { choice, type Leaf, leaf } from "./leaf.ts";
+import { choice, leaf, type SettingCodec } from "./leaf.ts";
 import { ValueError } from "./value-error.ts";
 
 const KINDS: readonly string[] = Object.values(RESTRICTION_KINDS);
 const PATTERNS_MAX = 100;
 
 /** A table that maps names to roles, each with optional limits. */
-export function roleRules(): Leaf<RoleRules> {
+export function roleRules(): SettingCodec<RoleRules> {
   const accepted = `a table of names and roles (${ROLE_NAMES.join(", ")}), which may have limits`;
   return leaf(accepted, (value) => {
     if (!isTable(value)) throw new ValueError(accepted, value);

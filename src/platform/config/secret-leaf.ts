@@ -3,11 +3,11 @@
  * and everywhere else, and no error quotes them.
  */
 import { maskAddress, SECRET_MASK, Secret } from "#base/secret";
-import { acceptedBy, type Leaf, leaf, text, textMap, texts } from "./leaf.ts";
+import { acceptedBy, leaf, type SettingCodec, text, textMap, texts } from "./leaf.ts";
 import { ValueError } from "./value-error.ts";
 
 /** A password, a token or a key. */
-export function secret(): Leaf<Secret> {
+export function secret(): SettingCodec<Secret> {
   return guarded(text(), (value) => new Secret(value), String);
 }
 
@@ -17,7 +17,7 @@ export const CLUSTER_NAME_HEADER = "x-restate-cluster-name";
 /**
  * A table of headers. Any header but the cluster name may hold credentials, so its value is masked.
  */
-export function secretHeaders(): Leaf<Readonly<Record<string, Secret>>> {
+export function secretHeaders(): SettingCodec<Readonly<Record<string, Secret>>> {
   return guarded(
     textMap(),
     (headers) =>
@@ -30,7 +30,7 @@ export function secretHeaders(): Leaf<Readonly<Record<string, Secret>>> {
 }
 
 /** An address whose user, password and query are masked when it is printed. */
-export function secretAddress(address: Leaf<string> = text()): Leaf<Secret> {
+export function secretAddress(address: SettingCodec<string> = text()): SettingCodec<Secret> {
   // Mask everything up to the last `@`: users omit a proxy's scheme, and leave slashes in passwords
   // unescaped.
   const mask = (value: string) =>
@@ -39,7 +39,7 @@ export function secretAddress(address: Leaf<string> = text()): Leaf<Secret> {
 }
 
 /** A command line. Its arguments may contain a token, so only the program is printed. */
-export function secretCommand(): Leaf<readonly Secret[]> {
+export function secretCommand(): SettingCodec<readonly Secret[]> {
   return guarded(
     texts("words"),
     (words) => words.map((word, index) => new Secret(word, index === 0 ? word : SECRET_MASK)),
@@ -48,10 +48,10 @@ export function secretCommand(): Leaf<readonly Secret[]> {
 }
 
 function guarded<Plain, Guarded>(
-  plain: Leaf<Plain>,
+  plain: SettingCodec<Plain>,
   guard: (value: Plain) => Guarded,
   print: (value: Guarded) => unknown,
-): Leaf<Guarded> {
+): SettingCodec<Guarded> {
   const accepted = acceptedBy(plain);
   const parse = (value: unknown): Guarded => {
     const parsed = plain.safeParse(value);

@@ -131,7 +131,7 @@ export const snapshotsSection = z
         'Name of the backup to restore, or "latest". With neither this nor restore-at, the node ' +
           "takes the latest backup, unless the snapshots at the same place are newer.",
       ),
-    "restore-at": moment()
+    "restore-at": dateTime()
       .optional()
       .describe(
         "Moment to restore from backups and the archived log, such as 2026-03-01T14:05:00+01:00.",
@@ -146,7 +146,7 @@ export const snapshotsSection = z
   })
   .prefault({});
 
-function moment() {
+function dateTime() {
   const expected = "a time with its zone, such as 2026-03-01T14:05:00+01:00";
   return leaf(expected, (value) => {
     // An unquoted TOML date-time arrives as a `Date`.

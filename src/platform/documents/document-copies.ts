@@ -2,7 +2,7 @@ import { ServerError } from "#core/errors/index";
 import type { FollowedDocumentName } from "./document-table.ts";
 
 /** Reports which external copies of a document (backups, snapshots) lack its latest change. */
-export interface CopyReport {
+export interface DocumentCopyReport {
   /** Copies that the cluster maintains and that are still behind, each described in a sentence. */
   readonly pending: readonly string[];
   /** Locations that may hold an older version, and to which the cluster does not write. */
@@ -14,10 +14,10 @@ export interface CopyReport {
  * @param done describes the change, as the start of the error message
  * @throws ServerError `BACKUP_PENDING`
  */
-export function requireFollowed({ pending }: CopyReport, done: string): void {
+export function requireCopiesCurrent({ pending }: DocumentCopyReport, done: string): void {
   if (pending.length === 0) return;
-  const places = pending.join(", ");
-  const text = `${done} on the nodes, but a restore could undo that: ${places}`;
+  const reasons = pending.join(", ");
+  const text = `${done} on the nodes, but a restore could undo that: ${reasons}`;
   throw new ServerError("BACKUP_PENDING", text);
 }
 
@@ -29,8 +29,8 @@ export interface DocumentCopies {
    * Waits until no copy is pending, but only for a few seconds. Never rejects.
    * @param looksOnce checks only once, for a caller that polls itself
    */
-  follow(name: FollowedDocumentName, looksOnce?: boolean): Promise<CopyReport>;
+  follow(name: FollowedDocumentName, looksOnce?: boolean): Promise<DocumentCopyReport>;
 }
 
 /** Maps each folder that the cluster maintains to the reason why it is behind, or to undefined. */
-export type KeptCopies = ReadonlyMap<string, string | undefined>;
+export type CopyStatusByLocation = ReadonlyMap<string, string | undefined>;

@@ -55,6 +55,6 @@ export const FOLLOWED_DOCUMENTS = (Object.keys(ON_RESTORE) as DocumentName[]).fi
 /**
  * Whether a restore uses only the newest version of a document, so that no other version is saved.
  */
-export function takesNewest(name: string): boolean {
+export function restoresNewestVersion(name: string): boolean {
   return ON_RESTORE[name as DocumentName] === "newest";
 }

@@ -17,7 +17,7 @@ export interface SecretCipher {
   decryptText(text: string): string;
 }
 
-export interface SecretKeeperOptions {
+export interface SecretEncryptorOptions {
   /** Returns undefined on a node without a master key. */
   cipher(): SecretCipher | undefined;
   /** Returns the data format version that the cluster has enabled. */
@@ -25,7 +25,7 @@ export interface SecretKeeperOptions {
 }
 
 /** Returns a copy of the content with `change` applied to each secret. */
-export type SecretPlaces<Content> = (
+export type SecretMapper<Content> = (
   content: Content,
   change: (secret: Secret) => Secret,
 ) => Content;
@@ -55,7 +55,10 @@ const WITH_TEXTS: ReadonlySet<DocumentName> = new Set([
   "schema/subscriptions",
 ]);
 
-const WITHOUT_KEYS: SecretKeeperOptions = { cipher: () => undefined, format: () => NEWEST_FORMAT };
+const WITHOUT_KEYS: SecretEncryptorOptions = {
+  cipher: () => undefined,
+  format: () => NEWEST_FORMAT,
+};
 
 /**
  * The stored form of each secret, so that a change to other fields rewrites the secret unchanged.
@@ -67,17 +70,17 @@ const storedForms = new WeakMap<Secret, StoredSecret>();
  * from `codecFor`, and registers with `onRenew` so that secrets stored in an older form are
  * encrypted later.
  */
-export class SecretKeeper {
-  readonly #options: SecretKeeperOptions;
+export class SecretEncryptor {
+  readonly #options: SecretEncryptorOptions;
   readonly #renewals: (() => Promise<void>)[] = [];
 
   constructor(options = WITHOUT_KEYS) {
     this.#options = options;
   }
 
-  codecFor<Content>(name: DocumentName, places: SecretPlaces<Content>): SecretCodec<Content> {
+  codecFor<Content>(name: DocumentName, mapSecrets: SecretMapper<Content>): SecretCodec<Content> {
     // The stored form has the same shape as the content, with a `StoredSecret` for each secret.
-    const convert = places as (content: unknown, change: (value: never) => unknown) => Content;
+    const convert = mapSecrets as (content: unknown, change: (value: never) => unknown) => Content;
     return {
       read: (stored) => convert(stored, (value: StoredSecret) => this.#read(name, value)),
       write: (content) =>
@@ -86,7 +89,7 @@ export class SecretKeeper {
         }),
       settle: (content) => {
         let hasChanged = false;
-        const settled = places(content, (secret) => {
+        const settled = mapSecrets(content, (secret) => {
           const next = this.#settle(name, secret);
           hasChanged ||= next !== secret;
           return next;

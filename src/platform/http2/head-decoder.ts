@@ -54,7 +54,7 @@ export class HeadDecoder<Head> {
    * Blocks that did not modify the dynamic table. They decode the same way until the table changes.
    */
   #cache: CachedBlock<Head>[] = [];
-  #nextPlace = 0;
+  #nextSlot = 0;
 
   constructor(options: HeadDecoderOptions<Head>) {
     this.#decoder = new HpackDecoder({ listBytesMax: options.headerListBytesMax });
@@ -78,10 +78,10 @@ export class HeadDecoder<Head> {
     const head = this.#toHead(truncated ? undefined : pairs);
     if (this.#decoder.changes !== changesBefore) {
       this.#cache = [];
-      this.#nextPlace = 0;
+      this.#nextSlot = 0;
     } else if (isCacheable) {
-      this.#cache[this.#nextPlace] = { bytes: Buffer.from(source.subarray(start, end)), head };
-      this.#nextPlace = (this.#nextPlace + 1) % CACHED_BLOCKS_MAX;
+      this.#cache[this.#nextSlot] = { bytes: Buffer.from(source.subarray(start, end)), head };
+      this.#nextSlot = (this.#nextSlot + 1) % CACHED_BLOCKS_MAX;
     }
     return head;
   }

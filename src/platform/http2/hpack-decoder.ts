@@ -154,8 +154,8 @@ export class HpackDecoder {
   #entryAt(index: number): TableEntry {
     const fixed = STATIC_ENTRIES[index];
     if (fixed !== undefined) return fixed;
-    const place = this.#entries.length - 1 - (index - STATIC_TABLE.length);
-    const entry = place < this.#evicted ? undefined : this.#entries[place];
+    const slot = this.#entries.length - 1 - (index - STATIC_TABLE.length);
+    const entry = slot < this.#evicted ? undefined : this.#entries[slot];
     if (index === 0 || entry === undefined) throw fault(`Index ${index} is not in the table`);
     return entry;
   }

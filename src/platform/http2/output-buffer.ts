@@ -19,7 +19,7 @@ const REFERENCE_BYTES_MIN = 8 * 1024;
 const FREE_BLOCKS_MAX = 3;
 
 /** The position of a frame header in the output buffer, valid until the next `take`. */
-export interface FramePlace {
+export interface FramePosition {
   block: Buffer | undefined;
   offset: number;
   epoch: number;
@@ -75,12 +75,12 @@ export class OutputBuffer {
   }
 
   /** Writes a HEADERS frame, and CONTINUATION frames if the block is too large for one. */
-  writeHeaders(streamId: number, fields: Buffer, place: FramePlace): void {
+  writeHeaders(streamId: number, fields: Buffer, position: FramePosition): void {
     let end = Math.min(fields.length, FRAME_PAYLOAD_BYTES_MAX);
     let flags = end === fields.length ? FLAG.END_HEADERS : 0;
     const first = end === fields.length ? fields : fields.subarray(0, end);
     this.writeFrame(FRAME.HEADERS, flags, streamId, first);
-    this.#setPlace(place, this.#position - end - FRAME_HEADER_BYTES);
+    this.#recordPosition(position, this.#position - end - FRAME_HEADER_BYTES);
     while (end < fields.length) {
       const start = end;
       end = Math.min(fields.length, start + FRAME_PAYLOAD_BYTES_MAX);
@@ -94,12 +94,15 @@ export class OutputBuffer {
    * frame.
    * @param position is set to the position of the frame's header, for `endStream`
    */
-  writeData(streamId: number, range: ByteRange, place: FramePlace): void {
+  writeData(streamId: number, range: ByteRange, position: FramePosition): void {
     const { source, start, end } = range;
     const bytes = end - start;
     const payload = bytes === source.length ? source : source.subarray(start, end);
     if (bytes >= REFERENCE_BYTES_MIN) {
-      this.#setPlace(place, this.#writeHeader({ type: FRAME.DATA, flags: 0, streamId, bytes }, 0));
+      this.#recordPosition(
+        position,
+        this.#writeHeader({ type: FRAME.DATA, flags: 0, streamId, bytes }, 0),
+      );
       this.#sealBlock();
       this.#chunks.push(payload);
       this.#chunkBytes += bytes;
@@ -111,15 +114,15 @@ export class OutputBuffer {
     this.#tailStreamId = streamId;
     this.#tailOffset = offset;
     this.#tailEnd = this.#position;
-    this.#setPlace(place, offset);
+    this.#recordPosition(position, offset);
   }
 
   /**
    * Ends a stream: sets END_STREAM on its last frame if that is still buffered, or else writes an
    * empty frame.
    */
-  endStream(streamId: number, place: FramePlace): void {
-    const { block, offset, epoch } = place;
+  endStream(streamId: number, position: FramePosition): void {
+    const { block, offset, epoch } = position;
     if (block !== undefined && epoch === this.#epoch) {
       block[offset + 4] = (block[offset + 4] ?? 0) | FLAG.END_STREAM;
       this.#tailEnd = -1;
@@ -167,10 +170,10 @@ export class OutputBuffer {
     return true;
   }
 
-  #setPlace(place: FramePlace, offset: number): void {
-    place.block = this.#block;
-    place.offset = offset;
-    place.epoch = this.#epoch;
+  #recordPosition(position: FramePosition, offset: number): void {
+    position.block = this.#block;
+    position.offset = offset;
+    position.epoch = this.#epoch;
   }
 
   /**
@@ -179,9 +182,9 @@ export class OutputBuffer {
    */
   #writeHeader(
     frame: { type: number; flags: number; streamId: number; bytes: number },
-    roomBytes = frame.bytes,
+    reservedBytes = frame.bytes,
   ): number {
-    const offset = this.#reserve(FRAME_HEADER_BYTES + roomBytes);
+    const offset = this.#reserve(FRAME_HEADER_BYTES + reservedBytes);
     const block = this.#block;
     block[offset] = 0;
     block[offset + 1] = frame.bytes >>> 8;

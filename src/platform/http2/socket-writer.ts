@@ -17,7 +17,7 @@ const CLOSE_TIMEOUT_MS = 1000;
 export type ByteSocket = Duplex & { destroySoon(): void };
 
 /** The callbacks through which `SocketWriter` notifies its connection. */
-export interface WriterOwner {
+export interface SocketWriterOwner {
   /** A write has completed, so the buffer has capacity for DATA again. */
   onWritten(): void;
   /** The output exceeds `OUTPUT_BYTES_FATAL` because the peer does not read it. */
@@ -30,13 +30,13 @@ export class SocketWriter {
   /** The buffer for outgoing frames. Call `schedule` after writing to it. */
   readonly output = new OutputBuffer();
   bytesSent = 0;
-  readonly #owner: WriterOwner;
+  readonly #owner: SocketWriterOwner;
   readonly #socket: ByteSocket;
   #isScheduled = false;
   #isWriting = false;
   #closesWhenWritten = false;
 
-  constructor(socket: ByteSocket, owner: WriterOwner) {
+  constructor(socket: ByteSocket, owner: SocketWriterOwner) {
     this.#socket = socket;
     this.#owner = owner;
   }
@@ -47,7 +47,7 @@ export class SocketWriter {
   }
 
   /** Bytes of DATA that may be added now. */
-  get roomBytes(): number {
+  get capacityBytes(): number {
     return OUTPUT_BYTES_MAX - this.output.bytes;
   }
 

@@ -1,5 +1,5 @@
 /** A stream that may have something to send. */
-export interface Sender {
+export interface StreamSender {
   /** True while the stream is queued in `WaitingSenders`. */
   isParked: boolean;
   /**
@@ -11,22 +11,22 @@ export interface Sender {
 
 /** A FIFO queue of streams that wait for their connection's send window or output buffer. */
 export class WaitingSenders {
-  #line: Sender[] = [];
+  #queue: StreamSender[] = [];
 
-  add(sender: Sender): void {
+  add(sender: StreamSender): void {
     if (sender.isParked) return;
     sender.isParked = true;
-    this.#line.push(sender);
+    this.#queue.push(sender);
   }
 
   /** Lets the queued streams send, in order, while the connection has capacity. */
-  release(hasRoom: () => boolean): void {
-    if (this.#line.length === 0) return;
-    const line = this.#line;
-    this.#line = [];
-    for (const [index, sender] of line.entries()) {
-      if (!hasRoom()) {
-        this.#line = [...line.slice(index), ...this.#line];
+  release(hasCapacity: () => boolean): void {
+    if (this.#queue.length === 0) return;
+    const queue = this.#queue;
+    this.#queue = [];
+    for (const [index, sender] of queue.entries()) {
+      if (!hasCapacity()) {
+        this.#queue = [...queue.slice(index), ...this.#queue];
         return;
       }
       sender.isParked = false;
@@ -35,6 +35,6 @@ export class WaitingSenders {
   }
 
   clear(): void {
-    this.#line = [];
+    this.#queue = [];
   }
 }

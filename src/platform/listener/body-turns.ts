@@ -1,7 +1,7 @@
 import { setImmediate as nextRound, setTimeout as sleep } from "node:timers/promises";
 
 /** Bodies up to this size are not throttled, since they cost about as much as any request. */
-export const FREE_BYTES = 1024;
+export const UNTHROTTLED_BODY_BYTES = 1024;
 /** A time slice shorter than this needs no pause after it. */
 const SHORT_MS = 2;
 const PAUSE_MS_MAX = 50;
@@ -10,24 +10,24 @@ const PAUSE_MS_MAX = 50;
  * disconnected.
  */
 const WAITING_MAX = 1_000;
-const STRANGERS_MAX = 100;
+const ANONYMOUS_WAITING_MAX = 100;
 
 let last: Promise<unknown> = Promise.resolve();
 let waitingCount = 0;
-let lastStranger: Promise<unknown> = Promise.resolve();
-let strangerCount = 0;
+let lastAnonymous: Promise<unknown> = Promise.resolve();
+let anonymousCount = 0;
 
 /**
  * Waits for a request's first time slice. Returns undefined if too many requests are waiting.
  * Requests that need no authentication have a separate queue, which admits one at a time, so that
  * they cannot crowd out other requests.
  */
-export function joinLine(isStranger: boolean): Promise<unknown> | undefined {
-  if (!isStranger) return waitingCount < WAITING_MAX ? takeTurn() : undefined;
-  if (strangerCount >= STRANGERS_MAX) return undefined;
-  strangerCount++;
-  lastStranger = lastStranger.then(takeTurn).then(() => strangerCount--);
-  return lastStranger;
+export function enqueueBody(isAnonymous: boolean): Promise<unknown> | undefined {
+  if (!isAnonymous) return waitingCount < WAITING_MAX ? awaitTimeSlice() : undefined;
+  if (anonymousCount >= ANONYMOUS_WAITING_MAX) return undefined;
+  anonymousCount++;
+  lastAnonymous = lastAnonymous.then(awaitTimeSlice).then(() => anonymousCount--);
+  return lastAnonymous;
 }
 
 /**
@@ -36,7 +36,7 @@ export function joinLine(isStranger: boolean): Promise<unknown> | undefined {
  * length, up to `PAUSE_MS_MAX`. However many bodies arrive concurrently, calls are thus delayed by
  * only one slice.
  */
-export function takeTurn(): Promise<unknown> {
+export function awaitTimeSlice(): Promise<unknown> {
   const turn = last;
   waitingCount++;
   last = turn.then(async () => {

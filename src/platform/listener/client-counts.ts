@@ -1,5 +1,5 @@
 import { isIPv6 } from "node:net";
-import { withoutMapping } from "./connection-facts.ts";
+import { unmapIpv4 } from "./connection-facts.ts";
 
 /**
  * The 16-bit groups of an IPv6 network prefix (/64). One client often owns all addresses in such a
@@ -36,7 +36,7 @@ export class ClientCounts {
 
 /** Returns the key by which limits identify a client: its IPv4 address, or its IPv6 /64 network. */
 export function clientOf(remoteAddress: string): string {
-  const address = withoutMapping(remoteAddress);
+  const address = unmapIpv4(remoteAddress);
   if (!isIPv6(address)) return address;
   const [head = "", tail] = address.split("::");
   const groups = head === "" ? [] : head.split(":");

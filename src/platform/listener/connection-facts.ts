@@ -3,7 +3,7 @@ import { isLoopback } from "#base/loopback";
 import type { PortName } from "./ports.ts";
 
 /** Protocol-independent information about a connection. Requests carry it to their handlers. */
-export interface ConnectionFacts {
+export interface ConnectionInfo {
   /** The name of the port that accepted the connection. */
   readonly port: PortName;
   /** The local port number. Undefined on a Unix socket. */
@@ -28,20 +28,20 @@ const MAPPED_IPV4 = "::ffff:";
  * Reads a connection's information. Call it on accept, since a closed socket no longer has its
  * address.
  */
-export function readFacts(
+export function readConnectionInfo(
   { remoteAddress }: Socket,
-  address: Pick<ConnectionFacts, "port" | "localPort">,
-): ConnectionFacts {
-  return { ...address, remoteAddress: remoteAddress && withoutMapping(remoteAddress) };
+  address: Pick<ConnectionInfo, "port" | "localPort">,
+): ConnectionInfo {
+  return { ...address, remoteAddress: remoteAddress && unmapIpv4(remoteAddress) };
 }
 
 /** Strips the `::ffff:` prefix from an IPv4-mapped address. */
-export function withoutMapping(address: string): string {
+export function unmapIpv4(address: string): string {
   const isMapped = address.startsWith(MAPPED_IPV4) && address.includes(".");
   return isMapped ? address.slice(MAPPED_IPV4.length) : address;
 }
 
 /** True for a client on the machine of this node. */
-export function isFromHere({ localPort, remoteAddress = "" }: ConnectionFacts): boolean {
+export function isLocalClient({ localPort, remoteAddress = "" }: ConnectionInfo): boolean {
   return localPort === undefined || isLoopback(remoteAddress);
 }

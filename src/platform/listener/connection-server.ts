@@ -1,21 +1,21 @@
 import type { Socket } from "node:net";
-import type { ConnectionFacts } from "./connection-facts.ts";
+import type { ConnectionInfo } from "./connection-facts.ts";
 import type { IdleConnection } from "./idle-connection.ts";
 import type { IngressResponse } from "./server-exchange.ts";
 
 /** The HTTP version of a connection, as detected from its first bytes. */
-export type Protocol = "http1" | "http2";
+export type HttpProtocol = "http1" | "http2";
 
-export interface ConnectionTaker {
+export interface ConnectionAcceptor {
   /**
    * Takes over a connection.
    *
    * @param first bytes already read from the socket, never empty
    */
-  accept(socket: Socket, first: Buffer, connection: ConnectionFacts): void;
+  accept(socket: Socket, first: Buffer, connection: ConnectionInfo): void;
 }
 
-export interface PortServers extends Readonly<Record<Protocol, ConnectionTaker>> {
+export interface PortServers extends Readonly<Record<HttpProtocol, ConnectionAcceptor>> {
   /**
    * Returns idle connections that may be closed to admit new ones. If it is omitted, none are
    * closed.
@@ -26,7 +26,7 @@ export interface PortServers extends Readonly<Record<Protocol, ConnectionTaker>>
 }
 
 /** Serves one protocol on accepted connections, and shuts them down gracefully. */
-export interface ConnectionServer extends ConnectionTaker {
+export interface ConnectionServer extends ConnectionAcceptor {
   /**
    * From now on, each response closes its connection. Idle connections stay open if closing them
    * could lose a request.

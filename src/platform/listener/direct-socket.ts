@@ -40,8 +40,8 @@ export function readDirectly(socket: Socket, receive: (bytes: Buffer) => void): 
   const callback = symbols.find(({ description }) => description === "kBufferCb");
   if (handle?.useUserBuffer === undefined || buffer === undefined || callback === undefined) return;
   const onRead = (count: number): boolean => {
-    const room = pooledBytes(count);
-    const bytes = Buffer.from(room.buffer, room.byteOffset, count);
+    const memory = pooledBytes(count);
+    const bytes = Buffer.from(memory.buffer, memory.byteOffset, count);
     reads.copy(bytes, 0, 0, count);
     // Preserve the order: if the stream has buffered data or is paused, pass the bytes through it.
     if (socket.readableLength > 0 || socket.readableFlowing !== true) return socket.push(bytes);

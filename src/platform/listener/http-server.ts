@@ -12,9 +12,9 @@ import {
   type ServerHttp2Session,
 } from "node:http2";
 import type { Socket } from "node:net";
-import type { ConnectionFacts } from "./connection-facts.ts";
-import type { ConnectionTaker, PortServers } from "./connection-server.ts";
-import { HTTP2_SESSION_LIMITS, onStandstill, stopUpload, unread } from "./http2-connection.ts";
+import type { ConnectionInfo } from "./connection-facts.ts";
+import type { ConnectionAcceptor, PortServers } from "./connection-server.ts";
+import { HTTP2_SESSION_LIMITS, onSessionIdle, stopUpload, unread } from "./http2-connection.ts";
 import type { IdleConnection } from "./idle-connection.ts";
 import { originForm } from "./origin-form.ts";
 
@@ -27,7 +27,7 @@ export type HttpResponse = ServerResponse | Http2ServerResponse;
 export type HttpHandler = (
   request: HttpRequest,
   response: HttpResponse,
-  connection: ConnectionFacts,
+  connection: ConnectionInfo,
 ) => void;
 
 /** A connection without any traffic for this long is closed. */
@@ -38,12 +38,12 @@ const LINGER_MS = 5_000;
 
 /** Tracks whether a connection has requests in progress. */
 class ServedConnection {
-  readonly #facts: ConnectionFacts;
+  readonly #info: ConnectionInfo;
   #requestCount = 0;
   #endedAtMs = performance.now();
 
-  constructor(facts: ConnectionFacts) {
-    this.#facts = facts;
+  constructor(info: ConnectionInfo) {
+    this.#info = info;
   }
 
   /** The time at which the connection became idle. Undefined while a request is in progress. */
@@ -51,13 +51,13 @@ class ServedConnection {
     return this.#requestCount === 0 ? this.#endedAtMs : undefined;
   }
 
-  begin(response: HttpResponse): ConnectionFacts {
+  begin(response: HttpResponse): ConnectionInfo {
     this.#requestCount++;
     response.once("close", () => {
       this.#requestCount--;
       this.#endedAtMs = performance.now();
     });
-    return this.#facts;
+    return this.#info;
   }
 }
 
@@ -66,8 +66,8 @@ class ServedConnection {
  * ports with little traffic.
  */
 export class HttpServer implements PortServers {
-  readonly http1: ConnectionTaker;
-  readonly http2: ConnectionTaker;
+  readonly http1: ConnectionAcceptor;
+  readonly http2: ConnectionAcceptor;
   readonly #http1: Http1Server;
   /** Opened with the first connection that needs it. */
   #http2: Http2Server | undefined;
@@ -117,8 +117,8 @@ export class HttpServer implements PortServers {
     );
   }
 
-  #note(connection: Socket | ServerHttp2Session, facts: ConnectionFacts): void {
-    this.#connections.set(connection, new ServedConnection(facts));
+  #note(connection: Socket | ServerHttp2Session, info: ConnectionInfo): void {
+    this.#connections.set(connection, new ServedConnection(info));
     connection.on("close", () => this.#connections.delete(connection));
   }
 
@@ -140,13 +140,13 @@ export class HttpServer implements PortServers {
     });
   }
 
-  #openSession(socket: Socket, first: Buffer, connection: ConnectionFacts): void {
+  #openSession(socket: Socket, first: Buffer, connection: ConnectionInfo): void {
     const open = (session: ServerHttp2Session): void => {
       this.#sessions.add(session);
       this.#note(session, connection);
       session.on("close", () => this.#sessions.delete(session));
       session.on("error", () => session.destroy());
-      onStandstill(session, IDLE_TIMEOUT_MS, () => session.destroy());
+      onSessionIdle(session, IDLE_TIMEOUT_MS, () => session.destroy());
     };
     this.#http2 ??= this.#openHttp2();
     // Node emits `session` synchronously while it handles `connection`.

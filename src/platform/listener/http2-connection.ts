@@ -46,13 +46,13 @@ export function unread(socket: Socket, first: Buffer): Socket {
 
 /**
  * Calls `callback` once a connection has had no traffic for between one and two times
- * `standstillMs`.
+ * `idleMs`.
  *
  * `session.setTimeout` would also work, but keeps a closed session in memory for the whole timeout.
  */
-export function onStandstill(
+export function onSessionIdle(
   session: ServerHttp2Session,
-  standstillMs: number,
+  idleMs: number,
   callback: () => void,
 ): void {
   const { socket } = session;
@@ -63,7 +63,7 @@ export function onStandstill(
     const bytes = socket.bytesRead + socket.bytesWritten;
     if (bytes === movedBytes) callback();
     movedBytes = bytes;
-  }, standstillMs).unref();
+  }, idleMs).unref();
   session.on("close", () => clearInterval(timer));
 }
 

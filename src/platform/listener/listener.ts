@@ -2,12 +2,16 @@ import { createServer, type Server, type Socket } from "node:net";
 import { operatingSystem } from "#async/operating-system";
 import type { Conditions } from "#core/conditions/condition-table";
 import { ClientCounts, clientOf } from "./client-counts.ts";
-import { type ClientCertificate, type ConnectionFacts, readFacts } from "./connection-facts.ts";
-import type { PortServers, Protocol } from "./connection-server.ts";
+import {
+  type ClientCertificate,
+  type ConnectionInfo,
+  readConnectionInfo,
+} from "./connection-facts.ts";
+import type { HttpProtocol, PortServers } from "./connection-server.ts";
 import { closeLongestIdle } from "./idle-connection.ts";
 import { areFilesShort, connectionsMaxOf } from "./open-files.ts";
 import { PORTS, type PortName } from "./ports.ts";
-import { WaitingRoom } from "./waiting-room.ts";
+import { StartupServer } from "./waiting-room.ts";
 
 /** An address to listen on: a TCP address, or the path of a Unix socket. */
 export type ListenAddress =
@@ -47,7 +51,7 @@ const HANDSHAKE_MS = 1_000;
 const YIELDING_SHARE = 0.01;
 
 /** An address on which a listener accepts connections. */
-interface ListeningPlace {
+interface ListeningEndpoint {
   localPort: number | undefined;
   openCount: number;
 }
@@ -55,7 +59,7 @@ interface ListeningPlace {
 /** The TLS layer of a port. */
 export interface PortTls {
   /** The protocols that are refused without TLS, except on Unix sockets. */
-  readonly refuses: readonly Protocol[];
+  readonly refuses: readonly HttpProtocol[];
   /**
    * Sets the callback for completed handshakes. It gets the TLS socket, the underlying socket
    * (`carrier`), and the client's certificate.
@@ -67,7 +71,7 @@ export interface PortTls {
 
 export interface ListenerOptions {
   readonly port: PortName;
-  /** The servers of the port. This is a `WaitingRoom` until the node can serve requests. */
+  /** The servers of the port. This is a `StartupServer` until the node can serve requests. */
   readonly servers: PortServers;
   /**
    * The limit of open connections per address. By default it is derived from the open-file limit.
@@ -79,7 +83,7 @@ export interface ListenerOptions {
   /** Serves clients that begin with a TLS handshake. If it is omitted, the port has no TLS. */
   readonly tls?: PortTls | undefined;
   /** Called with the ClientHello when a client starts TLS on a port without TLS. */
-  readonly onTlsInVain?: (hello: Buffer) => void;
+  readonly onUnexpectedTls?: (hello: Buffer) => void;
   readonly onConnectionOpened?: () => void;
   readonly onConnectionClosed?: () => void;
   /** Called when a connection closes before it has shown a protocol, as load balancer checks do. */
@@ -88,7 +92,7 @@ export interface ListenerOptions {
 
 /**
  * One port of the node, on any number of addresses. It accepts connections, limits their number,
- * records their `ConnectionFacts`, and passes each to the HTTP/1 or HTTP/2 server according to its
+ * records their `ConnectionInfo`, and passes each to the HTTP/1 or HTTP/2 server according to its
  * first bytes.
  *
  * HTTP/2 starts with a fixed preface. Anything that is not a prefix of that preface is HTTP/1.
@@ -126,13 +130,13 @@ export class Listener {
   /** Starts to listen; port 0 picks one. Rejects if the address cannot be bound. */
   listen(address: ListenAddress): Promise<BoundAddress> {
     const { promise, resolve, reject } = Promise.withResolvers<BoundAddress>();
-    const place: ListeningPlace = { localPort: undefined, openCount: 0 };
+    const endpoint: ListeningEndpoint = { localPort: undefined, openCount: 0 };
     const isBackground = "isBackground" in address && address.isBackground === true;
     const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
       if (isBackground) socket.unref();
-      if (!this.#hasRoom(socket, place)) socket.destroy();
+      if (!this.#ensureCapacity(socket, endpoint)) socket.destroy();
       else if (!this.#admitClient(socket)) socket.end(TOO_MANY, () => socket.destroy());
-      else this.#open(socket, place);
+      else this.#open(socket, endpoint);
     });
     server.once("error", reject);
     this.#accepting.push(server);
@@ -141,7 +145,7 @@ export class Listener {
       server.off("error", reject);
       const bound = server.address();
       if (bound === null || typeof bound === "string") return resolve(address);
-      place.localPort = bound.port;
+      endpoint.localPort = bound.port;
       resolve({ host: bound.address, port: bound.port });
     });
     return promise;
@@ -153,7 +157,7 @@ export class Listener {
   serve(servers: PortServers): void {
     const before = this.#servers;
     this.#servers = servers;
-    if (before instanceof WaitingRoom) before.handOver(servers);
+    if (before instanceof StartupServer) before.handOver(servers);
   }
 
   /**
@@ -215,7 +219,7 @@ export class Listener {
   }
 
   /** Whether a new connection may be accepted. Closes idle connections if capacity is short. */
-  #hasRoom(socket: Socket, { openCount }: ListeningPlace): boolean {
+  #ensureCapacity(socket: Socket, { openCount }: ListeningEndpoint): boolean {
     const isFull = openCount >= this.#connectionsMax;
     if (!isFull && !areFilesShort(socket, this.#openFilesMax)) return true;
     const { port, conditions } = this.#options;
@@ -253,21 +257,24 @@ export class Listener {
     return closed;
   }
 
-  #open(socket: Socket, place: ListeningPlace): void {
+  #open(socket: Socket, endpoint: ListeningEndpoint): void {
     this.#openedCount++;
-    place.openCount++;
+    endpoint.openCount++;
     this.#sockets.add(socket);
     this.#options.onConnectionOpened?.();
     socket.setKeepAlive(true, KEEP_ALIVE_PROBE_MS);
     // Destroy a broken connection. Its protocol server notices through the `close` event.
     socket.on("error", () => socket.destroy());
-    socket.on("close", () => this.#closed(socket, place));
-    const { localPort } = place;
-    this.#awaitProtocol(socket, readFacts(socket, { port: this.#options.port, localPort }));
+    socket.on("close", () => this.#closed(socket, endpoint));
+    const { localPort } = endpoint;
+    this.#awaitProtocol(
+      socket,
+      readConnectionInfo(socket, { port: this.#options.port, localPort }),
+    );
   }
 
-  #closed(socket: Socket, place: ListeningPlace): void {
-    place.openCount--;
+  #closed(socket: Socket, endpoint: ListeningEndpoint): void {
+    endpoint.openCount--;
     this.#sockets.delete(socket);
     if (this.#silent.delete(socket)) this.#options.onSilentEnd?.();
     this.#options.onConnectionClosed?.();
@@ -286,8 +293,8 @@ export class Listener {
       if (this.#silent.delete(socket)) this.#options.onSilentEnd?.();
     });
     const { localPort } = socket;
-    const facts = readFacts(socket, { port: this.#options.port, localPort });
-    this.#awaitProtocol(socket, { ...facts, isEncrypted: true, certificate });
+    const info = readConnectionInfo(socket, { port: this.#options.port, localPort });
+    this.#awaitProtocol(socket, { ...info, isEncrypted: true, certificate });
   }
 
   /**
@@ -296,8 +303,8 @@ export class Listener {
    */
   #refusalOf(
     received: Buffer,
-    protocol: Protocol,
-    { isEncrypted = false, localPort }: ConnectionFacts,
+    protocol: HttpProtocol,
+    { isEncrypted = false, localPort }: ConnectionInfo,
   ): string | undefined {
     const { tls } = this.#options;
     if (received[0] === TLS_HANDSHAKE) return tls === undefined ? NO_TLS : undefined;
@@ -305,7 +312,7 @@ export class Listener {
     return !isEncrypted && !isLocal && tls?.refuses.includes(protocol) ? ONLY_TLS : undefined;
   }
 
-  #awaitProtocol(socket: Socket, connection: ConnectionFacts): void {
+  #awaitProtocol(socket: Socket, connection: ConnectionInfo): void {
     this.#silent.set(socket, performance.now());
     socket.setTimeout(PORTS[connection.port].silenceMsMax, () => socket.destroy());
     let received: Buffer | undefined;
@@ -325,7 +332,7 @@ export class Listener {
       if (!isHandshake) this.#silent.delete(socket);
       const refusal = this.#refusalOf(received, protocol, connection);
       if (refusal !== undefined) {
-        if (isTls) this.#options.onTlsInVain?.(received);
+        if (isTls) this.#options.onUnexpectedTls?.(received);
         // The timeout stays active, for clients that do not close their side.
         socket.end(refusal).resume();
         return;
@@ -352,7 +359,7 @@ function nextTurn(): Promise<void> {
 /**
  * Detects the protocol from a connection's first bytes. Returns undefined if more bytes are needed.
  */
-function protocolOf(bytes: Buffer): Protocol | undefined {
+function protocolOf(bytes: Buffer): HttpProtocol | undefined {
   const length = Math.min(bytes.length, PREFACE.length);
   if (bytes.compare(PREFACE, 0, length, 0, length) !== 0) return "http1";
   return length === PREFACE.length ? "http2" : undefined;

@@ -20,12 +20,12 @@ export interface SocketFolder {
 type Scheme = "http" | "https";
 
 /** Anything that can listen on an address: a `Listener`, or an object that contains listeners. */
-export interface Listening {
+export interface Listenable {
   listen(address: ListenAddress): Promise<ListenAddress>;
 }
 
 /** A port as it is configured: on TCP, on a Unix socket in the data directory, or on both. */
-export class Port<Listeners extends Listening> {
+export class Port<Listeners extends Listenable> {
   readonly listener: Listeners;
   readonly #name: PortName;
   readonly #configuration: ListenerConfiguration;

@@ -1,4 +1,4 @@
-import type { ConnectionFacts } from "./connection-facts.ts";
+import type { ConnectionInfo } from "./connection-facts.ts";
 import type { StreamedResponse } from "./streamed-response.ts";
 
 /** A complete response; the transport adds framing headers (`content-length`, `date`, …). */
@@ -29,7 +29,7 @@ export interface ServerExchange {
   readonly contentLength: number | undefined;
   readonly httpVersion: 1 | 2;
   /** The connection on which the request arrived. */
-  readonly connection: ConnectionFacts;
+  readonly connection: ConnectionInfo;
   /**
    * Returns the whole body, synchronously if it arrived with the head. The caller may keep it.
    *

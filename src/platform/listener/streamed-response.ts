@@ -12,7 +12,7 @@ export interface StreamedResponse {
    * Wraps the wait for a slow client: `drained` resolves when it can take more. A rejection aborts
    * the response.
    */
-  readonly untilRoom?: (room: Promise<void>) => Promise<void>;
+  readonly untilDrained?: (drained: Promise<void>) => Promise<void>;
   /**
    * Returns the trailers, in the same form as `headers`. Called after the last part has been sent.
    */
@@ -36,7 +36,7 @@ export async function sendParts(response: StreamedResponse, sink: PartSink): Pro
   for await (const part of response.parts(signal)) {
     if (signal.aborted) return;
     // Skip empty parts, which the framing would interpret as the end of the body.
-    const room = part.length > 0 ? sink.send(part) : undefined;
-    if (room !== undefined) await (response.untilRoom?.(room) ?? room);
+    const drained = part.length > 0 ? sink.send(part) : undefined;
+    if (drained !== undefined) await (response.untilDrained?.(drained) ?? drained);
   }
 }

@@ -1,21 +1,21 @@
 import type { Socket } from "node:net";
 import { ERRORS } from "#core/errors/index";
-import type { ConnectionFacts } from "./connection-facts.ts";
-import type { ConnectionTaker, PortServers, Protocol } from "./connection-server.ts";
+import type { ConnectionInfo } from "./connection-facts.ts";
+import type { ConnectionAcceptor, HttpProtocol, PortServers } from "./connection-server.ts";
 import { type HttpResponse, HttpServer } from "./http-server.ts";
 
 /**
  * Connections are held for this long. Most starts finish sooner, so their clients notice nothing.
  */
-const PATIENCE_MS = 3_000;
+const HOLD_TIMEOUT_MS = 3_000;
 const RETRY_AFTER_S = "1";
 const EVENT_STREAM = "text/event-stream";
 
 /** A held connection whose first bytes have been read. */
 interface Waiting {
-  readonly protocol: Protocol;
+  readonly protocol: HttpProtocol;
   readonly first: Buffer;
-  readonly connection: ConnectionFacts;
+  readonly connection: ConnectionInfo;
   readonly timer: NodeJS.Timeout;
 }
 
@@ -29,9 +29,9 @@ interface Page {
  * Holds the connections of a port while the node starts, and then passes them to the real server.
  * If the start takes too long, requests get status 503 with the reason.
  */
-export class WaitingRoom implements PortServers {
-  readonly http1: ConnectionTaker;
-  readonly http2: ConnectionTaker;
+export class StartupServer implements PortServers {
+  readonly http1: ConnectionAcceptor;
+  readonly http2: ConnectionAcceptor;
   readonly #page: HttpServer;
   readonly #waiting = new Map<Socket, Waiting>();
 
@@ -56,8 +56,8 @@ export class WaitingRoom implements PortServers {
     this.#page.close();
   }
 
-  #hold(protocol: Protocol, socket: Socket, first: Buffer, connection: ConnectionFacts): void {
-    const timer = setTimeout(() => this.#pass(socket, this.#page), PATIENCE_MS);
+  #hold(protocol: HttpProtocol, socket: Socket, first: Buffer, connection: ConnectionInfo): void {
+    const timer = setTimeout(() => this.#pass(socket, this.#page), HOLD_TIMEOUT_MS);
     this.#waiting.set(socket, { protocol, first, connection, timer });
     socket.pause();
     socket.once("close", () => {

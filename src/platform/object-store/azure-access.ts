@@ -11,15 +11,15 @@ import {
 } from "#platform/aws/index";
 import {
   type AccessToken,
-  askToken,
   asLastResort,
-  isOn,
-  mayAskMetadata,
+  fetchAccessToken,
+  firstVariable,
+  isVariableOn,
+  mayQueryMetadataService,
   postForm,
   readTokenFile,
   requireTls,
   type TokenSource,
-  variable,
 } from "./tokens.ts";
 
 export interface AzureAccess {
@@ -56,13 +56,13 @@ const NONE =
  * @throws CredentialsError
  */
 export function findAzureAccess(host: AwsHost, named?: string): AzureAccess {
-  const given = named ?? variable(host, "AZURE_STORAGE_ACCOUNT_NAME", "AZURE_STORAGE_ACCOUNT");
-  const isForced = isOn(host, "AZURE_STORAGE_USE_EMULATOR");
+  const given = named ?? firstVariable(host, "AZURE_STORAGE_ACCOUNT_NAME", "AZURE_STORAGE_ACCOUNT");
+  const isForced = isVariableOn(host, "AZURE_STORAGE_USE_EMULATOR");
   const connection: Connection = isForced ? EMULATOR : readConnection(host, given);
-  const replacement = variable(host, "AZURE_STORAGE_ENDPOINT", "AZURE_ENDPOINT");
+  const replacement = firstVariable(host, "AZURE_STORAGE_ENDPOINT", "AZURE_ENDPOINT");
   const isEmulator = isForced || (connection === EMULATOR && replacement === undefined);
   const account = given ?? connection["accountname"];
-  const emulator = variable(host, "AZURITE_BLOB_STORAGE_URL") ?? "http://127.0.0.1:10000";
+  const emulator = firstVariable(host, "AZURITE_BLOB_STORAGE_URL") ?? "http://127.0.0.1:10000";
   const address = isEmulator
     ? `${emulator.replace(/\/$/, "")}/${account}`
     : (replacement ??
@@ -82,7 +82,7 @@ export function findAzureAccess(host: AwsHost, named?: string): AzureAccess {
 
 /** Returns the token endpoint for a managed identity, or undefined if it must not be queried. */
 export function azureIdentityUrl(host: AwsHost): URL | undefined {
-  const given = variable(
+  const given = firstVariable(
     host,
     "AZURE_MSI_ENDPOINT",
     "AZURE_IDENTITY_ENDPOINT",
@@ -90,7 +90,7 @@ export function azureIdentityUrl(host: AwsHost): URL | undefined {
   );
   if (given !== undefined) return serviceUrl(given, "The endpoint of the managed identity");
   const wellKnown = "http://169.254.169.254/metadata/identity/oauth2/token";
-  return mayAskMetadata(host) ? new URL(wellKnown) : undefined;
+  return mayQueryMetadataService(host) ? new URL(wellKnown) : undefined;
 }
 
 /**
@@ -98,7 +98,7 @@ export function azureIdentityUrl(host: AwsHost): URL | undefined {
  * another program.
  */
 function readConnection(host: AwsHost, account: string | undefined): Connection {
-  const text = variable(host, "AZURE_STORAGE_CONNECTION_STRING") ?? "";
+  const text = firstVariable(host, "AZURE_STORAGE_CONNECTION_STRING") ?? "";
   const pairs = Array.from(text.matchAll(/(\w+)=([^;]+)/g), ([, name = "", value]) => [
     name.toLowerCase(),
     value,
@@ -131,9 +131,9 @@ function findCredentials(
   connection: Connection,
 ): AzureAccess["credentials"] {
   const cached = (source: TokenSource) => ({ tokens: new CredentialCache(source, host, "Azure") });
-  const value = variable(host, "AZURE_STORAGE_TOKEN");
+  const value = firstVariable(host, "AZURE_STORAGE_TOKEN");
   if (value !== undefined) return cached(() => Promise.resolve({ value }));
-  const key = variable(host, ...KEY_VARIABLES) ?? connection["accountkey"];
+  const key = firstVariable(host, ...KEY_VARIABLES) ?? connection["accountkey"];
   if (key !== undefined) {
     if (!/^[\w+/]+=*$/.test(key)) throw new CredentialsError("The account key is not in Base64");
     return { account: checked(account), key: Buffer.from(key, "base64") };
@@ -141,7 +141,7 @@ function findCredentials(
   const application = applicationSource(host);
   if (application !== undefined) return cached(application);
   const shared =
-    variable(host, "AZURE_STORAGE_SAS_KEY", "AZURE_STORAGE_SAS_TOKEN") ??
+    firstVariable(host, "AZURE_STORAGE_SAS_KEY", "AZURE_STORAGE_SAS_TOKEN") ??
     connection["sharedaccesssignature"];
   if (shared === undefined) return cached(managedIdentity(host));
   // A plus sign is part of the signature's Base64, not an encoded space.
@@ -154,7 +154,7 @@ function findCredentials(
  * Returns the token source for an Entra ID application with a workload identity or a client secret.
  */
 function applicationSource(host: AwsHost): TokenSource | undefined {
-  const file = variable(host, "AZURE_FEDERATED_TOKEN_FILE");
+  const file = firstVariable(host, "AZURE_FEDERATED_TOKEN_FILE");
   const secret = setting(host, "CLIENT_SECRET");
   if (file === undefined && secret === undefined) return undefined;
   const client = setting(host, "CLIENT_ID");
@@ -179,7 +179,10 @@ function applicationSource(host: AwsHost): TokenSource | undefined {
             client_assertion_type: "urn:ietf:params:oauth:client-assertion-type:jwt-bearer",
             client_assertion: readTokenFile(file, host),
           };
-    return await askToken({ ...postForm(url, { ...form, ...proof }), origin: "Entra ID" }, host);
+    return await fetchAccessToken(
+      { ...postForm(url, { ...form, ...proof }), origin: "Entra ID" },
+      host,
+    );
   };
 }
 
@@ -190,17 +193,17 @@ function applicationSource(host: AwsHost): TokenSource | undefined {
 function managedIdentity(host: AwsHost): TokenSource {
   // Refuse unsupported credential settings, rather than silently using the machine's identity
   // instead.
-  const other = isOn(host, "AZURE_USE_AZURE_CLI") ? "AZURE_USE_AZURE_CLI" : undefined;
+  const other = isVariableOn(host, "AZURE_USE_AZURE_CLI") ? "AZURE_USE_AZURE_CLI" : undefined;
   const certificate = "AZURE_CLIENT_CERTIFICATE_PATH";
-  const unknown = variable(host, certificate) === undefined ? other : certificate;
+  const unknown = firstVariable(host, certificate) === undefined ? other : certificate;
   if (unknown !== undefined) throw new CredentialsError(`Stet cannot use ${unknown}. ${NONE}`);
   const url = azureIdentityUrl(host);
   if (url === undefined) throw new CredentialsError(NONE);
-  const secret = variable(host, "IDENTITY_HEADER");
+  const secret = firstVariable(host, "IDENTITY_HEADER");
   const isAgent = secret !== undefined;
   const [identity] = Object.entries({
-    [isAgent ? "principal_id" : "object_id"]: variable(host, "AZURE_OBJECT_ID"),
-    [isAgent ? "mi_res_id" : "msi_res_id"]: variable(host, "AZURE_MSI_RESOURCE_ID"),
+    [isAgent ? "principal_id" : "object_id"]: firstVariable(host, "AZURE_OBJECT_ID"),
+    [isAgent ? "mi_res_id" : "msi_res_id"]: firstVariable(host, "AZURE_MSI_RESOURCE_ID"),
     client_id: setting(host, "CLIENT_ID"),
   }).filter((pair): pair is [string, string] => pair[1] !== undefined);
   url.searchParams.set("api-version", isAgent ? "2019-08-01" : "2018-02-01");
@@ -208,11 +211,11 @@ function managedIdentity(host: AwsHost): TokenSource {
   if (identity !== undefined) url.searchParams.set(...identity);
   const headers = { metadata: "true", ...(isAgent && { "x-identity-header": secret }) };
   const origin = "The endpoint of the managed identity";
-  const ask = () => askToken({ origin, method: "GET", url, headers, isLocal: true }, host);
+  const ask = () => fetchAccessToken({ origin, method: "GET", url, headers, isLocal: true }, host);
   return asLastResort(ask, NONE);
 }
 
 /** Reads an Entra ID variable. Its storage-specific `AZURE_STORAGE_` form takes precedence. */
 function setting(host: AwsHost, name: string): string | undefined {
-  return variable(host, `AZURE_STORAGE_${name}`, `AZURE_${name}`);
+  return firstVariable(host, `AZURE_STORAGE_${name}`, `AZURE_${name}`);
 }

@@ -1,19 +1,19 @@
 import { createHash, createHmac } from "node:crypto";
 import {
+  contentsOfElements,
   encodePath,
   encodeQuery,
-  hasEnd,
-  insideElements,
+  isRootClosed,
   textOfElement,
 } from "#platform/aws/index";
 import type { AzureAccess } from "./azure-access.ts";
 import {
   type BucketOptions,
   BucketStore,
+  type ListingPage,
+  type ListingPageRequest,
   PAGE_BYTES_MAX,
   PAGE_KEYS,
-  type Page,
-  type PageRequest,
 } from "./bucket-store.ts";
 import {
   type ObjectEntry,
@@ -22,11 +22,11 @@ import {
   type StoredObject,
 } from "./object-store.ts";
 import {
-  type Failure,
   isSuccess,
-  type Protocol,
   RETRYABLE_STATUSES,
   reasonOf,
+  type StoreFailure,
+  type StoreProtocol,
   type StoreReply,
   type StoreRequest,
   textOf,
@@ -104,7 +104,7 @@ export class AzureStore extends BucketStore {
     return (await super.list(prefix)).toSorted((left, right) => (left.key < right.key ? -1 : 1));
   }
 
-  protected async readPage({ query, token }: PageRequest): Promise<Page> {
+  protected async readPage({ query, token }: ListingPageRequest): Promise<ListingPage> {
     const { prefix, ...rest } = query;
     const request: StoreRequest = {
       method: "GET",
@@ -117,17 +117,18 @@ export class AzureStore extends BucketStore {
       replyBytesMax: PAGE_BYTES_MAX,
     };
     const xml = textOf(await this.client.send(request));
-    if (!hasEnd(xml, "EnumerationResults")) throw this.strangeReply(request, "whole list of blobs");
+    if (!isRootClosed(xml, "EnumerationResults"))
+      throw this.strangeReply(request, "whole list of blobs");
     const nameOf = (entry: string) => textOfElement(entry, "Name") ?? "";
     return {
-      objects: insideElements(xml, "Blob")
+      objects: contentsOfElements(xml, "Blob")
         // An account with a hierarchical namespace also lists its folders as blobs.
         .filter((blob) => textOfElement(blob, "ResourceType") !== "directory")
         .map((blob) => ({
           key: nameOf(blob),
           bytes: Number(textOfElement(blob, "Content-Length")),
         })),
-      folders: insideElements(xml, "BlobPrefix").map(nameOf),
+      folders: contentsOfElements(xml, "BlobPrefix").map(nameOf),
       next: textOfElement(xml, "NextMarker"),
     };
   }
@@ -138,7 +139,11 @@ export class AzureStore extends BucketStore {
   }
 }
 
-function azureProtocol({ endpoint, bucket, credentials }: BucketOptions & AzureAccess): Protocol {
+function azureProtocol({
+  endpoint,
+  bucket,
+  credentials,
+}: BucketOptions & AzureAccess): StoreProtocol {
   const base = endpoint.pathname.replace(/\/$/, "");
   const tokens = "tokens" in credentials ? credentials.tokens : undefined;
   const signature = "signature" in credentials ? credentials.signature : {};
@@ -191,7 +196,7 @@ function isMissing(reply: StoreReply): boolean {
   return codeOf(reply) === "BlobNotFound";
 }
 
-function failureOf(reply: StoreReply): Failure {
+function failureOf(reply: StoreReply): StoreFailure {
   const code = codeOf(reply);
   // Further lines have the id and the time of the request.
   const [message] = (textOfElement(textOf(reply), "Message") ?? "").split("\n");

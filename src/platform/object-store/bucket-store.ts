@@ -8,9 +8,9 @@ import {
   type StoredObject,
 } from "./object-store.ts";
 import {
-  type Protocol,
   StoreClient,
   type StoreClientOptions,
+  type StoreProtocol,
   type StoreRequest,
 } from "./store-client.ts";
 
@@ -22,14 +22,14 @@ export interface BucketOptions extends StoreClientOptions {
 }
 
 /** Selects a page of a listing. S3, Google and Azure take similar parameters. */
-export interface PageRequest {
+export interface ListingPageRequest {
   readonly query: { readonly prefix: string; readonly delimiter?: "/" };
   /** The `next` token of the previous page. */
   readonly token: string | undefined;
 }
 
 /** A page of a listing. Its keys include the store's prefix. */
-export interface Page {
+export interface ListingPage {
   readonly objects: readonly ObjectEntry[];
   /** Folder paths, each with a trailing slash. */
   readonly folders: readonly string[];
@@ -52,7 +52,7 @@ export abstract class BucketStore implements ObjectStore {
   /** Empty, or with a slash at its end. */
   protected readonly prefix: string;
 
-  constructor(options: BucketOptions, protocol: Protocol) {
+  constructor(options: BucketOptions, protocol: StoreProtocol) {
     this.client = new StoreClient(options, protocol);
     this.prefix = options.prefix === "" ? "" : `${options.prefix}/`;
     this.location = `${options.root}/${asUrlPath(options.prefix)}`;
@@ -61,7 +61,7 @@ export abstract class BucketStore implements ObjectStore {
   abstract put(key: string, bytes: Uint8Array, options?: PutOptions): Promise<string>;
   abstract get(key: string, bytesMax: number): Promise<StoredObject | undefined>;
   abstract delete(key: string): Promise<void>;
-  protected abstract readPage(request: PageRequest): Promise<Page>;
+  protected abstract readPage(request: ListingPageRequest): Promise<ListingPage>;
 
   async list(prefix: string): Promise<readonly ObjectEntry[]> {
     const objects = await this.#readAll({ prefix: this.prefix + prefix }, (page) => page.objects);
@@ -87,7 +87,10 @@ export abstract class BucketStore implements ObjectStore {
     return this.client.errorOf(request, { reason, isRetryable: false });
   }
 
-  async #readAll<T>(query: PageRequest["query"], pick: (page: Page) => readonly T[]): Promise<T[]> {
+  async #readAll<T>(
+    query: ListingPageRequest["query"],
+    pick: (page: ListingPage) => readonly T[],
+  ): Promise<T[]> {
     const found: T[] = [];
     let token: string | undefined;
     for (let pages = 0; pages < PAGES_MAX && found.length <= LISTED_OBJECTS_MAX; pages++) {

@@ -14,7 +14,7 @@ export interface StoreHost extends Omit<ObjectStoreHost, "readFile"> {
   readonly world: { readonly openObjectStore?: (destination: string) => ObjectStore };
 }
 
-export interface StorePlace {
+export interface StoreTarget {
   readonly destination: string;
   readonly isReadOnly: boolean;
   /** The configuration section that holds the store's access settings. */
@@ -23,7 +23,7 @@ export interface StorePlace {
 
 export function storeSettingsOf(
   configuration: StetConfiguration,
-  { destination, isReadOnly, section }: StorePlace,
+  { destination, isReadOnly, section }: StoreTarget,
 ): ObjectStoreSettings {
   const bucket = configuration[section];
   return {
@@ -44,9 +44,9 @@ export function storeSettingsOf(
 }
 
 /** @throws ServerError `OBJECT_STORE_REFUSED`, `INVALID_ARGUMENT` */
-export function openStore(host: StoreHost, place: StorePlace): ObjectStore {
+export function openStore(host: StoreHost, target: StoreTarget): ObjectStore {
   const { openObjectStore: openOther } = host.world;
-  if (openOther !== undefined) return openOther(place.destination);
-  const settings = storeSettingsOf(host.configuration, place);
+  if (openOther !== undefined) return openOther(target.destination);
+  const settings = storeSettingsOf(host.configuration, target);
   return openObjectStore(settings, { ...host, readFile: readTextFile });
 }

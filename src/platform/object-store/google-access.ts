@@ -10,17 +10,17 @@ import {
 } from "#platform/aws/index";
 import {
   type AccessToken,
-  askText,
-  askToken,
   asLastResort,
-  type Fields,
+  fetchAccessToken,
+  fetchText,
   fieldsOf,
-  mayAskMetadata,
+  firstVariable,
+  type JsonFields,
+  mayQueryMetadataService,
   postForm,
   readTokenFile,
   requireTls,
   type TokenSource,
-  variable,
 } from "./tokens.ts";
 
 export interface GoogleAccess {
@@ -31,7 +31,7 @@ export interface GoogleAccess {
 
 /** A credentials file in JSON, as `gcloud` and the Google Cloud console write it. */
 interface KeyFile {
-  readonly fields: Fields;
+  readonly fields: JsonFields;
   /** The name of the file or variable, for error messages. */
   readonly name: string;
 }
@@ -60,14 +60,15 @@ const NONE =
  * @throws CredentialsError
  */
 export function findGoogleAccess(host: AwsHost): GoogleAccess {
-  const emulator = variable(host, "STORAGE_EMULATOR_HOST");
+  const emulator = firstVariable(host, "STORAGE_EMULATOR_HOST");
   if (emulator !== undefined) {
     const address = emulator.includes("://") ? emulator : `http://${emulator}`;
     const endpoint = new URL("/", serviceUrl(address, "STORAGE_EMULATOR_HOST"));
     return { endpoint, tokens: undefined };
   }
   const { gcs_base_url: ofFile, disable_oauth: isOpen } = findKeyFile(host)?.fields ?? {};
-  const address = variable(host, "GOOGLE_BASE_URL") ?? ofFile ?? "https://storage.googleapis.com";
+  const address =
+    firstVariable(host, "GOOGLE_BASE_URL") ?? ofFile ?? "https://storage.googleapis.com";
   const endpoint = serviceUrl(String(address), "GOOGLE_BASE_URL or gcs_base_url");
   if (isOpen === true) return { endpoint, tokens: undefined };
   requireTls(endpoint, ALLOW_HTTP, host);
@@ -81,8 +82,8 @@ export function findGoogleAccess(host: AwsHost): GoogleAccess {
 
 /** Returns the token URL of the metadata server, or undefined if it must not be queried. */
 export function googleMetadataUrl(host: AwsHost): URL | undefined {
-  const given = variable(host, "GCE_METADATA_HOST", "GCE_METADATA_ROOT", "GCE_METADATA_IP");
-  if (given === undefined && !mayAskMetadata(host)) return undefined;
+  const given = firstVariable(host, "GCE_METADATA_HOST", "GCE_METADATA_ROOT", "GCE_METADATA_IP");
+  if (given === undefined && !mayQueryMetadataService(host)) return undefined;
   const base = serviceUrl(`http://${given ?? "169.254.169.254"}`, "GCE_METADATA_HOST");
   return new URL("/computeMetadata/v1/instance/service-accounts/default/token", base);
 }
@@ -94,16 +95,16 @@ function chooseSource(host: AwsHost): TokenSource {
   if (url === undefined) throw new CredentialsError(NONE);
   const headers = { "metadata-flavor": "Google" };
   const origin = "The metadata server";
-  const ask = () => askToken({ origin, method: "GET", url, headers, isLocal: true }, host);
+  const ask = () => fetchAccessToken({ origin, method: "GET", url, headers, isLocal: true }, host);
   return asLastResort(ask, NONE);
 }
 
 function findKeyFile(host: AwsHost): KeyFile | undefined {
-  const inline = variable(host, "GOOGLE_SERVICE_ACCOUNT_KEY");
+  const inline = firstVariable(host, "GOOGLE_SERVICE_ACCOUNT_KEY");
   if (inline !== undefined) return keyFileOf(inline, "GOOGLE_SERVICE_ACCOUNT_KEY");
-  const name = FILE_VARIABLES.find((each) => variable(host, each));
+  const name = FILE_VARIABLES.find((each) => firstVariable(host, each));
   if (name !== undefined) {
-    const text = host.readFile(variable(host, name) ?? "");
+    const text = host.readFile(firstVariable(host, name) ?? "");
     if (text !== undefined) return keyFileOf(text, `the file of ${name}`);
     // The error does not quote the value, since users put the key itself there by mistake.
     throw new CredentialsError(
@@ -111,8 +112,9 @@ function findKeyFile(host: AwsHost): KeyFile | undefined {
         "itself belongs in GOOGLE_SERVICE_ACCOUNT_KEY",
     );
   }
-  const home = variable(host, "HOME");
-  const folder = variable(host, "CLOUDSDK_CONFIG") ?? (home && join(home, ".config", "gcloud"));
+  const home = firstVariable(host, "HOME");
+  const folder =
+    firstVariable(host, "CLOUDSDK_CONFIG") ?? (home && join(home, ".config", "gcloud"));
   const path = folder && join(folder, "application_default_credentials.json");
   const text = path && host.readFile(path);
   return path && text !== undefined ? keyFileOf(text, path) : undefined;
@@ -151,7 +153,7 @@ function sourceOf(file: KeyFile, host: AwsHost): TokenSource {
     client_secret: textIn(file, "client_secret"),
     refresh_token: textIn(file, "refresh_token"),
   });
-  return () => askToken({ ...request, origin: TOKEN_SERVICE }, host);
+  return () => fetchAccessToken({ ...request, origin: TOKEN_SERVICE }, host);
 }
 
 /** Exchanges a JWT that the key has signed for a token (RFC 7523). */
@@ -170,7 +172,7 @@ function serviceAccount(file: KeyFile, host: AwsHost): TokenSource {
       .join(".");
     const assertion = `${signed}.${sign("sha256", Buffer.from(signed), key).toString("base64url")}`;
     const form = { grant_type: "urn:ietf:params:oauth:grant-type:jwt-bearer", assertion };
-    return askToken({ ...postForm(url, form), origin: TOKEN_SERVICE }, host);
+    return fetchAccessToken({ ...postForm(url, form), origin: TOKEN_SERVICE }, host);
   };
 }
 
@@ -196,7 +198,7 @@ function externalAccount(file: KeyFile, host: AwsHost): TokenSource {
   };
   const source = async () => {
     const request = postForm(url, { ...form, subject_token: await readSubject() });
-    return await askToken({ ...request, origin: TOKEN_SERVICE }, host);
+    return await fetchAccessToken({ ...request, origin: TOKEN_SERVICE }, host);
   };
   const isDirect = !file.fields["service_account_impersonation_url"];
   return isDirect ? source : impersonating(source, file, host);
@@ -215,7 +217,7 @@ function subjectOf({ fields, name }: KeyFile, host: AwsHost): () => Promise<stri
     if (typeof file === "string") return readTokenFile(file, host);
     const address = serviceUrl(url, origin);
     const isLocal = address.protocol === "http:";
-    return askText({ origin, method: "GET", url: address, headers, isLocal }, host);
+    return fetchText({ origin, method: "GET", url: address, headers, isLocal }, host);
   };
   return async () => {
     const text = await read();
@@ -231,7 +233,10 @@ function impersonating(source: TokenSource, file: KeyFile, host: AwsHost): Token
     const { value } = await source();
     const headers = { authorization: `Bearer ${value}`, "content-type": "application/json" };
     const origin = "Google's service for impersonation";
-    return await askToken({ origin, method: "POST", url, headers, body, isLocal: false }, host);
+    return await fetchAccessToken(
+      { origin, method: "POST", url, headers, body, isLocal: false },
+      host,
+    );
   };
 }
 

@@ -5,18 +5,18 @@ import { encodeQuery } from "#platform/aws/index";
 import {
   type BucketOptions,
   BucketStore,
+  type ListingPage,
+  type ListingPageRequest,
   PAGE_BYTES_MAX,
   PAGE_KEYS,
-  type Page,
-  type PageRequest,
 } from "./bucket-store.ts";
 import type { GoogleAccess } from "./google-access.ts";
 import { objectChanged, type PutOptions, type StoredObject } from "./object-store.ts";
 import {
   isSuccess,
-  type Protocol,
   RETRYABLE_STATUSES,
   reasonOf,
+  type StoreProtocol,
   type StoreReply,
   type StoreRequest,
   textOf,
@@ -83,7 +83,7 @@ export class GoogleStore extends BucketStore {
     await this.client.send({ method: "DELETE", key: this.prefix + key, accepts: isMissing });
   }
 
-  protected async readPage({ query, token }: PageRequest): Promise<Page> {
+  protected async readPage({ query, token }: ListingPageRequest): Promise<ListingPage> {
     const request: StoreRequest = {
       method: "GET",
       key: "",
@@ -115,7 +115,7 @@ export class GoogleStore extends BucketStore {
   }
 }
 
-function googleProtocol({ endpoint, bucket, tokens }: BucketOptions & GoogleAccess): Protocol {
+function googleProtocol({ endpoint, bucket, tokens }: BucketOptions & GoogleAccess): StoreProtocol {
   const base = endpoint.pathname.replace(/\/$/, "");
   const objects = `/storage/v1/b/${encodeSegment(bucket)}/o`;
   return async ({ method, key, query = {}, headers }) => {

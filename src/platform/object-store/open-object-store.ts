@@ -51,7 +51,7 @@ export interface ObjectStoreHost extends AwsHost {
   readonly random: Random;
 }
 
-type Place = Omit<BucketOptions, "endpoint">;
+type CommonBucketOptions = Omit<BucketOptions, "endpoint">;
 
 const DEFAULT_REGION = "us-east-1";
 const SNAPSHOTS = "worker.snapshots";
@@ -81,23 +81,23 @@ function openBucket(
   host: ObjectStoreHost,
 ): ObjectStore | undefined {
   const { environment, clock, scheduler, random, logger } = host;
-  const place: Place = {
+  const common: CommonBucketOptions = {
     ...{ environment, clock, scheduler, random, logger },
     retryPolicy: settings.retryPolicy,
     root: `${url.protocol}//${url.hostname}`,
     bucket: url.hostname,
     prefix: pathOf(url, settings).replace(/^\/+|\/+$/g, ""),
   };
-  if (url.protocol === "s3:") return openS3(place, settings, host);
+  if (url.protocol === "s3:") return openS3(common, settings, host);
   if (url.protocol !== "gs:" && url.protocol !== "az:") return undefined;
   if (url.search + url.hash !== "") {
     const advice = url.protocol === "az:" ? ". A SAS token belongs in AZURE_STORAGE_SAS_TOKEN" : "";
     throw unusable(keyOf(settings, "destination"), `a URL without "?" and "#"${advice}`);
   }
-  if (url.protocol === "gs:") return new GoogleStore({ ...place, ...findGoogleAccess(host) });
+  if (url.protocol === "gs:") return new GoogleStore({ ...common, ...findGoogleAccess(host) });
   // The name of a container has no dots.
   if (url.username === "" && !url.host.includes(".")) {
-    return new AzureStore({ ...place, ...findAzureAccess(host) });
+    return new AzureStore({ ...common, ...findAzureAccess(host) });
   }
   // Accept only Azure's hosts, so that a destination cannot direct the node's token to another
   // host.
@@ -107,7 +107,7 @@ function openBucket(
     throw unusable(keyOf(settings, "destination"), expected);
   }
   const container = { root: `az://${url.username}@${url.host}`, bucket: url.username };
-  return new AzureStore({ ...place, ...container, ...findAzureAccess(host, account) });
+  return new AzureStore({ ...common, ...container, ...findAzureAccess(host, account) });
 }
 
 /** Decodes the URL's path. A percent sign that does not begin an escape is taken literally. */
@@ -125,7 +125,11 @@ function folderOf(url: URL, settings: ObjectStoreSettings): string {
   throw unusable(keyOf(settings, "destination"), "file:// with an absolute path");
 }
 
-function openS3(place: Place, settings: ObjectStoreSettings, host: ObjectStoreHost): ObjectStore {
+function openS3(
+  common: CommonBucketOptions,
+  settings: ObjectStoreSettings,
+  host: ObjectStoreHost,
+): ObjectStore {
   const region = settings.region || findRegion(settings.profile, host) || DEFAULT_REGION;
   const credentials = credentialsOf({ ...settings, region }, host);
   const endpoint = URL.parse(settings.endpointUrl || endpointOf("s3", region, host.environment));
@@ -138,7 +142,7 @@ function openS3(place: Place, settings: ObjectStoreSettings, host: ObjectStoreHo
   const { isReadOnly, section = SNAPSHOTS } = settings;
   const encryptionHeaders = encryptionHeadersOf(settings);
   const access = { endpoint, region, credentials, section };
-  return new S3Store({ ...place, ...access, isReadOnly, encryptionHeaders });
+  return new S3Store({ ...common, ...access, isReadOnly, encryptionHeaders });
 }
 
 function encryptionHeadersOf(settings: ObjectStoreSettings): Record<string, string> {

@@ -8,10 +8,10 @@ import {
   textOfElement,
 } from "#platform/aws/index";
 import {
-  type Failure,
-  type Protocol,
   RETRYABLE_STATUSES,
   reasonOf,
+  type StoreFailure,
+  type StoreProtocol,
   type StoreReply,
   type StoreRequest,
   textOf,
@@ -35,7 +35,7 @@ const EMPTY_SHA256 = createHash("sha256").digest("hex");
 /** Error codes that are retryable, although their HTTP status may not be. */
 const RETRYABLE_CODES: ReadonlySet<string> = new Set(["RequestTimeout", "SlowDown"]);
 
-export function s3Protocol(access: S3Access): Protocol {
+export function s3Protocol(access: S3Access): StoreProtocol {
   const { endpoint, bucket, region, credentials: provider } = access;
   return async (request, nowMs) => {
     const credentials = await provider.get();
@@ -63,7 +63,7 @@ export function codeOf(reply: StoreReply): string {
   return textOfElement(textOf(reply), "Code") ?? "";
 }
 
-export function failureOf(reply: StoreReply, advice: string | undefined): Failure {
+export function failureOf(reply: StoreReply, advice: string | undefined): StoreFailure {
   const code = codeOf(reply);
   return {
     reason: reasonOf(`${reply.status} ${code} ${messageOf(reply)}`, advice),

@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
-import { hasEnd, insideElements, textOfElement } from "#platform/aws/index";
+import { contentsOfElements, isRootClosed, textOfElement } from "#platform/aws/index";
 import {
   type BucketOptions,
   BucketStore,
+  type ListingPage,
+  type ListingPageRequest,
   PAGE_BYTES_MAX,
-  type Page,
-  type PageRequest,
 } from "./bucket-store.ts";
 import { DenialCheck } from "./denial-check.ts";
 import { objectChanged, type PutOptions, type StoredObject } from "./object-store.ts";
@@ -114,7 +114,7 @@ export class S3Store extends BucketStore {
     await this.client.send({ method: "DELETE", key: this.prefix + key, accepts: isMissing });
   }
 
-  protected async readPage({ query, token }: PageRequest): Promise<Page> {
+  protected async readPage({ query, token }: ListingPageRequest): Promise<ListingPage> {
     const request: StoreRequest = {
       method: "GET",
       key: "",
@@ -125,16 +125,16 @@ export class S3Store extends BucketStore {
     if (!/<(\w+:)?(ListBucket|IsTruncated|Contents)/.test(xml))
       throw this.strangeReply(request, "list of objects");
     const root = /<(?:\w+:)?(ListBucket\w*)/.exec(xml)?.[1];
-    if (root && !hasEnd(xml, root)) throw this.strangeReply(request, "whole list of objects");
+    if (root && !isRootClosed(xml, root)) throw this.strangeReply(request, "whole list of objects");
     const isCut = textOfElement(xml, "IsTruncated") === "true";
     const next = isCut ? textOfElement(xml, "NextContinuationToken") : undefined;
     if (isCut && !next) throw this.strangeReply(request, "token for its next page");
     return {
-      objects: insideElements(xml, "Contents").map((object) => ({
+      objects: contentsOfElements(xml, "Contents").map((object) => ({
         key: textOfElement(object, "Key") ?? "",
         bytes: Number(textOfElement(object, "Size")),
       })),
-      folders: insideElements(xml, "CommonPrefixes").map(
+      folders: contentsOfElements(xml, "CommonPrefixes").map(
         (one) => textOfElement(one, "Prefix") ?? "",
       ),
       next,

@@ -5,9 +5,9 @@ import type { Random } from "#base/random";
 import { ServerError } from "#core/errors/index";
 import { type AwsHost, CredentialsError } from "#platform/aws/index";
 import {
-  type Answer,
   agentFor,
-  IncompleteAnswer,
+  type BoundedResponse,
+  IncompleteResponseError,
   sendBounded,
 } from "#platform/outbound/bounded-request";
 import { ProxyRules, proxySettingsOf, trustSystemCertificates } from "#platform/outbound/index";
@@ -45,10 +45,10 @@ export interface StoreRequest {
   accepts?(reply: StoreReply): boolean;
 }
 
-export type StoreReply = Answer;
+export type StoreReply = BoundedResponse;
 
 /** The reason why an attempt failed, and whether to retry. */
-export interface Failure {
+export interface StoreFailure {
   readonly reason: string;
   readonly isRetryable: boolean;
   /** The service has refused the signature's timestamp. */
@@ -61,12 +61,12 @@ export interface Failure {
 }
 
 /** One attempt of a request, in the format of a specific service and with credentials. */
-export interface Attempt {
+export interface StoreAttempt {
   /** The encoded path, including the query. */
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   /** Interprets an error response. */
-  explain(reply: StoreReply): Failure;
+  explain(reply: StoreReply): StoreFailure;
 }
 
 /**
@@ -74,7 +74,7 @@ export interface Attempt {
  * @param nowMs returns the service's time, for signatures
  * @throws CredentialsError
  */
-export type Protocol = (request: StoreRequest, nowMs: () => number) => Promise<Attempt>;
+export type StoreProtocol = (request: StoreRequest, nowMs: () => number) => Promise<StoreAttempt>;
 
 /** HTTP statuses that are retryable for every service. */
 export const RETRYABLE_STATUSES: ReadonlySet<number> = new Set([408, 429, 500, 502, 503, 504]);
@@ -83,7 +83,7 @@ const CONNECTIONS_MAX = 16;
 /** A request fails if its connection has no traffic for this long. */
 const SILENCE_MS_MAX = 30_000;
 const SMALL_REPLY_BYTES_MAX = 64 * 1024;
-const STOPPING: Failure = { reason: "the node is stopping", isRetryable: false };
+const STOPPING: StoreFailure = { reason: "the node is stopping", isRetryable: false };
 
 /**
  * Sends requests to one bucket, and retries transient failures: lost connections, overload and
@@ -94,7 +94,7 @@ const STOPPING: Failure = { reason: "the node is stopping", isRetryable: false }
  */
 export class StoreClient {
   readonly #options: StoreClientOptions;
-  readonly #protocol: Protocol;
+  readonly #protocol: StoreProtocol;
   readonly #agent: Agent;
   readonly #waits = new Set<{ readonly call: ScheduledCall; readonly end: () => void }>();
   /**
@@ -104,7 +104,7 @@ export class StoreClient {
   #aheadMs = 0;
   #isClosed = false;
 
-  constructor(options: StoreClientOptions, protocol: Protocol) {
+  constructor(options: StoreClientOptions, protocol: StoreProtocol) {
     this.#options = options;
     this.#protocol = protocol;
     const { endpoint, environment } = options;
@@ -136,7 +136,7 @@ export class StoreClient {
     }
   }
 
-  errorOf({ method, key }: StoreRequest, { reason, isRetryable }: Failure): ServerError {
+  errorOf({ method, key }: StoreRequest, { reason, isRetryable }: StoreFailure): ServerError {
     const { root, endpoint } = this.#options;
     const location = `${root} at ${endpoint.host}`;
     const code = isRetryable ? "OBJECT_STORE_UNAVAILABLE" : "OBJECT_STORE_REFUSED";
@@ -155,9 +155,9 @@ export class StoreClient {
     }
   }
 
-  async #attempt(request: StoreRequest): Promise<StoreReply | Failure> {
+  async #attempt(request: StoreRequest): Promise<StoreReply | StoreFailure> {
     if (this.#isClosed) return STOPPING;
-    let attempt: Attempt;
+    let attempt: StoreAttempt;
     let reply: StoreReply;
     try {
       attempt = await this.#protocol(request, () => this.#options.clock.nowMs() + this.#aheadMs);
@@ -178,7 +178,7 @@ export class StoreClient {
    * Adopts the service's clock for signatures, which are valid for only 15 minutes. Backups must
    * keep working on a node whose clock is wrong.
    */
-  #followClock({ headers }: StoreReply): Failure | undefined {
+  #followClock({ headers }: StoreReply): StoreFailure | undefined {
     const timeMs = Date.parse(headers.date ?? "");
     if (Number.isNaN(timeMs)) return undefined;
     const { clock, logger } = this.#options;
@@ -188,7 +188,7 @@ export class StoreClient {
     return { reason: `its clock is ${seconds} s ahead of this node's`, isRetryable: true };
   }
 
-  async #exchange(request: StoreRequest, { path, headers }: Attempt): Promise<StoreReply> {
+  async #exchange(request: StoreRequest, { path, headers }: StoreAttempt): Promise<StoreReply> {
     const { method, key, body, replyBytesMax = SMALL_REPLY_BYTES_MAX } = request;
     const url = new URL(this.#options.endpoint.origin);
     // Error responses have an explanatory body, even accepted ones such as 404, so they get a
@@ -199,7 +199,7 @@ export class StoreClient {
     try {
       return await sendBounded({ method, url, path, headers, body, ...bounds }, this.#agent);
     } catch (error) {
-      if (!(error instanceof IncompleteAnswer && error.isTooLarge)) throw error;
+      if (!(error instanceof IncompleteResponseError && error.isTooLarge)) throw error;
       if (isSuccess(error.answer)) throw tooLarge(key, replyBytesMax);
       return error.answer;
     }

@@ -1,11 +1,11 @@
 /** Requests access tokens from Google and Azure, and parses the responses. */
 import {
+  type AwsEnvironment,
   type AwsHost,
-  type AwsWorld,
-  askService,
+  type CredentialServiceRequest,
   CredentialsError,
-  isTemporary,
-  type ServiceRequest,
+  callCredentialService,
+  isTemporaryStatus,
 } from "#platform/aws/index";
 import { reasonOf } from "./store-client.ts";
 
@@ -18,13 +18,13 @@ export interface AccessToken {
 export type TokenSource = () => Promise<AccessToken>;
 
 /** An unvalidated JSON object from an external source. */
-export type Fields = Readonly<Record<string, unknown>>;
+export type JsonFields = Readonly<Record<string, unknown>>;
 
 /**
  * Parses a JSON object. Invalid JSON gives an empty object, since the parser's error could quote
  * secrets.
  */
-export function fieldsOf(text: string): Fields {
+export function fieldsOf(text: string): JsonFields {
   try {
     return Object(JSON.parse(text));
   } catch {
@@ -33,17 +33,20 @@ export function fieldsOf(text: string): Fields {
 }
 
 /** The value of the first of these variables that is set. */
-export function variable({ environment }: AwsWorld, ...names: string[]): string | undefined {
+export function firstVariable(
+  { environment }: AwsEnvironment,
+  ...names: string[]
+): string | undefined {
   return names.map((name) => environment[name]?.trim()).find(Boolean);
 }
 
-export function isOn(world: AwsWorld, name: string): boolean {
-  return /^(1|true|on|yes|y)$/i.test(variable(world, name) ?? "");
+export function isVariableOn(world: AwsEnvironment, name: string): boolean {
+  return /^(1|true|on|yes|y)$/i.test(firstVariable(world, name) ?? "");
 }
 
 /** Whether a cloud's metadata service may be queried at its well-known address. */
-export function mayAskMetadata(world: AwsWorld): boolean {
-  const isOff = variable(world, "METADATA_SERVER_DETECTION")?.toLowerCase() === "none";
+export function mayQueryMetadataService(world: AwsEnvironment): boolean {
+  const isOff = firstVariable(world, "METADATA_SERVER_DETECTION")?.toLowerCase() === "none";
   return world.mayAskInstance === true && !isOff;
 }
 
@@ -52,8 +55,8 @@ export function mayAskMetadata(world: AwsWorld): boolean {
  *
  * @throws CredentialsError
  */
-export function requireTls(url: URL, allowedBy: string, world: AwsWorld): URL {
-  if (url.protocol === "https:" || isOn(world, allowedBy)) return url;
+export function requireTls(url: URL, allowedBy: string, world: AwsEnvironment): URL {
+  if (url.protocol === "https:" || isVariableOn(world, allowedBy)) return url;
   throw new CredentialsError(
     `The connection to ${url.origin} is not encrypted. ` +
       `Use https, or allow it with ${allowedBy}=true`,
@@ -71,14 +74,17 @@ export function postForm(url: URL, form: Readonly<Record<string, string>>) {
  * Sends a request and resolves with the response body. Any status but 200 is an error.
  * @throws CredentialsError
  */
-export async function askText(request: ServiceRequest, world: AwsWorld): Promise<string> {
-  const { status, text } = await askService(request, world);
+export async function fetchText(
+  request: CredentialServiceRequest,
+  world: AwsEnvironment,
+): Promise<string> {
+  const { status, text } = await callCredentialService(request, world);
   if (status === 200) return text;
   const { error, error_description: description, message } = fieldsOf(text);
   const words = [error, Object(error).message, description, message];
   const said = [status, ...words.filter((each) => typeof each === "string")].join(" ");
   // Azure's metadata service returns 410 while it is being updated.
-  const mayPass = isTemporary(status) || status === 410;
+  const mayPass = isTemporaryStatus(status) || status === 410;
   throw new CredentialsError(
     `${request.origin} answered with ${reasonOf(said, undefined)}`,
     mayPass,
@@ -86,9 +92,12 @@ export async function askText(request: ServiceRequest, world: AwsWorld): Promise
 }
 
 /** @throws CredentialsError */
-export async function askToken(request: ServiceRequest, host: AwsHost): Promise<AccessToken> {
-  const askedMs = host.clock.nowMs();
-  const fields = fieldsOf(await askText(request, host));
+export async function fetchAccessToken(
+  request: CredentialServiceRequest,
+  host: AwsHost,
+): Promise<AccessToken> {
+  const requestedAtMs = host.clock.nowMs();
+  const fields = fieldsOf(await fetchText(request, host));
   const value = fields["access_token"] ?? fields["accessToken"];
   if (typeof value !== "string" || value === "") {
     throw new CredentialsError(`${request.origin} answered without an access token`);
@@ -96,7 +105,7 @@ export async function askToken(request: ServiceRequest, host: AwsHost): Promise<
   // Managed identities return numbers as strings, and some only `expires_on`. Impersonation returns
   // a date.
   const ends = [
-    askedMs + Number(fields["expires_in"]) * 1_000,
+    requestedAtMs + Number(fields["expires_in"]) * 1_000,
     Number(fields["expires_on"]) * 1_000,
     Date.parse(String(fields["expireTime"])),
   ];

@@ -7,7 +7,7 @@ import { proxyAgentOptions } from "./proxy-agent.ts";
 import type { ProxyRules } from "./proxy-rules.ts";
 
 /** The proxy rules and certificate trust for outgoing connections. */
-export interface WayOut {
+export interface OutboundRules {
   readonly proxies: Pick<ProxyRules, "proxyFor">;
   readonly trustSystem: () => void;
 }
@@ -27,20 +27,20 @@ export interface BoundedRequest {
   readonly answerBytesMax: number | ((status: number) => number);
 }
 
-export interface Answer {
+export interface BoundedResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: Buffer<ArrayBuffer>;
 }
 
 /** The status has arrived, but not the whole body. */
-export class IncompleteAnswer extends Error {
+export class IncompleteResponseError extends Error {
   override readonly name = "IncompleteAnswer";
   /** The response, with the part of the body that arrived. */
-  readonly answer: Answer;
+  readonly answer: BoundedResponse;
   readonly isTooLarge: boolean;
 
-  constructor(message: string, answer: Answer, isTooLarge: boolean) {
+  constructor(message: string, answer: BoundedResponse, isTooLarge: boolean) {
     super(message);
     this.answer = answer;
     this.isTooLarge = isTooLarge;
@@ -51,7 +51,7 @@ export class IncompleteAnswer extends Error {
 const HEAD_BYTES_MAX = 256 * 1024;
 
 /** Creates an HTTP agent for one address. The caller destroys it. */
-export function agentFor(url: URL, way: WayOut, options: AgentOptions = {}): Agent {
+export function agentFor(url: URL, way: OutboundRules, options: AgentOptions = {}): Agent {
   const secure = url.protocol === "https:";
   const port = Number(url.port) || (secure ? 443 : 80);
   const proxy = way.proxies.proxyFor({ secure, host: url.hostname, port });
@@ -65,7 +65,10 @@ export function agentFor(url: URL, way: WayOut, options: AgentOptions = {}): Age
  *   request
  * @throws IncompleteAnswer, or an Error if there is no response; the message gives the reason
  */
-export async function sendBounded(request: BoundedRequest, via: Agent | WayOut): Promise<Answer> {
+export async function sendBounded(
+  request: BoundedRequest,
+  via: Agent | OutboundRules,
+): Promise<BoundedResponse> {
   if (via instanceof Agent) return await exchange(request, via);
   const agent = agentFor(request.url, via);
   try {
@@ -75,9 +78,9 @@ export async function sendBounded(request: BoundedRequest, via: Agent | WayOut):
   }
 }
 
-function exchange(request: BoundedRequest, agent: Agent): Promise<Answer> {
+function exchange(request: BoundedRequest, agent: Agent): Promise<BoundedResponse> {
   const { method, url, path = url.pathname + url.search, timeoutMs, answerBytesMax } = request;
-  const { promise, resolve, reject } = Promise.withResolvers<Answer>();
+  const { promise, resolve, reject } = Promise.withResolvers<BoundedResponse>();
   const outgoing = (url.protocol === "https:" ? secureRequest : plainRequest)(url, {
     method,
     path,
@@ -87,11 +90,13 @@ function exchange(request: BoundedRequest, agent: Agent): Promise<Answer> {
     // Also closes the connection to a proxy that never opens its tunnel.
     timeout: timeoutMs,
   });
-  let answerSoFar: (() => Answer) | undefined;
+  let answerSoFar: (() => BoundedResponse) | undefined;
   // Reject directly, since Node reports the end of a request only once it has a connection.
   const fail = (reason: string, isTooLarge = false): void => {
     reject(
-      answerSoFar ? new IncompleteAnswer(reason, answerSoFar(), isTooLarge) : new Error(reason),
+      answerSoFar
+        ? new IncompleteResponseError(reason, answerSoFar(), isTooLarge)
+        : new Error(reason),
     );
     outgoing.destroy();
   };
@@ -108,7 +113,7 @@ function exchange(request: BoundedRequest, agent: Agent): Promise<Answer> {
     const bytesMax = typeof answerBytesMax === "number" ? answerBytesMax : answerBytesMax(status);
     const parts: Buffer[] = [];
     let bytes = 0;
-    const answer = (): Answer => ({ status, headers, body: Buffer.concat(parts) });
+    const answer = (): BoundedResponse => ({ status, headers, body: Buffer.concat(parts) });
     answerSoFar = answer;
     response.on("data", (part: Buffer) => {
       bytes += part.length;

@@ -31,12 +31,17 @@ export function trustSystemCertificates(environment: Environment): void {
   if (isDone) return;
   isDone = true;
   const known = getCACertificates("default");
-  const added = findUnknown(readSystemCertificates(environment), known).filter(isReadable);
+  const added = findUnknownCertificates(readSystemCertificates(environment), known).filter(
+    isReadable,
+  );
   if (added.length > 0) setDefaultCACertificates([...known, ...added]);
 }
 
 /** Returns the certificates in `found` that are not in `known`, without duplicates. */
-export function findUnknown(found: readonly string[], known: readonly string[]): string[] {
+export function findUnknownCertificates(
+  found: readonly string[],
+  known: readonly string[],
+): string[] {
   const seen = new Set(known.map(bodyOf));
   return found.filter((certificate) => {
     const body = bodyOf(certificate);

@@ -30,9 +30,9 @@ const LISTED_MAX = 10;
 /** If a condition recurs within this time, the log treats it as never having cleared. */
 const QUIET_MS = 10_000;
 /** The interval at which conditions with a pending state change are checked. */
-const LOOK_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 
-interface Case {
+interface TrackedCondition {
   readonly code: ConditionCode;
   finding: ConditionFinding;
   readonly sinceMs: number;
@@ -60,8 +60,8 @@ const CODES = Object.keys(KINDS) as ConditionCode[];
  */
 export class ConditionRegistry implements Conditions {
   readonly #options: ConditionRegistryOptions;
-  readonly #cases = new Map<ConditionCode, Map<string, Case>>();
-  #look: ScheduledCall | undefined;
+  readonly #cases = new Map<ConditionCode, Map<string, TrackedCondition>>();
+  #nextCheck: ScheduledCall | undefined;
 
   constructor(options: ConditionRegistryOptions) {
     this.#options = options;
@@ -106,7 +106,7 @@ export class ConditionRegistry implements Conditions {
 
   /** Cancels the periodic check, and with it any delayed log lines. */
   close(): void {
-    this.#look?.cancel();
+    this.#nextCheck?.cancel();
   }
 
   /** Records a finding. Returns true if its subject is new. */
@@ -139,24 +139,24 @@ export class ConditionRegistry implements Conditions {
     return true;
   }
 
-  #end(ended: Case): void {
+  #end(ended: TrackedCondition): void {
     if (ended.clearedAtMs !== undefined) return;
     if (ended.isLogged) {
       ended.clearedAtMs = this.#options.clock.monotonicMs();
-      this.#lookLater();
+      this.#scheduleCheck();
     } else {
       // A condition that was too short to be logged leaves no trace.
       this.#forget(ended);
     }
   }
 
-  #forget({ code, finding }: Case): void {
+  #forget({ code, finding }: TrackedCondition): void {
     const cases = this.#cases.get(code);
     cases?.delete(keyOf(finding));
     if (cases?.size === 0) this.#cases.delete(code);
   }
 
-  #shown(code: ConditionCode): Case[] {
+  #shown(code: ConditionCode): TrackedCondition[] {
     const nowMs = this.#options.clock.monotonicMs();
     return [...(this.#cases.get(code)?.values() ?? [])].filter((each) => isShown(each, nowMs));
   }
@@ -192,23 +192,27 @@ export class ConditionRegistry implements Conditions {
           (!each.isError && urgentAfterMs(code) !== undefined),
       );
     }
-    if (isMoving) this.#lookLater();
+    if (isMoving) this.#scheduleCheck();
   }
 
-  #lookLater(): void {
-    this.#look ??= this.#options.scheduler.after(LOOK_MS, () => {
-      this.#look = undefined;
+  #scheduleCheck(): void {
+    this.#nextCheck ??= this.#options.scheduler.after(CHECK_INTERVAL_MS, () => {
+      this.#nextCheck = undefined;
       this.#settle();
     });
   }
 
-  #logBegin(code: ConditionCode, begun: readonly Case[], level: "warn" | "error"): void {
+  #logBegin(
+    code: ConditionCode,
+    begun: readonly TrackedCondition[],
+    level: "warn" | "error",
+  ): void {
     const { meaning, action } = KINDS[code];
-    const message = begun.length === 1 ? messageOf(begun[0] as Case) : meaning;
+    const message = begun.length === 1 ? messageOf(begun[0] as TrackedCondition) : meaning;
     this.#options.logger[level](message, { condition: code, ...aboutOf(begun), action });
   }
 
-  #logEnd(code: ConditionCode, over: readonly Case[]): void {
+  #logEnd(code: ConditionCode, over: readonly TrackedCondition[]): void {
     const { clock, logger } = this.#options;
     const first = Math.min(...over.map(({ reportedAtMs }) => reportedAtMs));
     const durationMs = Math.round(clock.monotonicMs() - first);
@@ -217,7 +221,7 @@ export class ConditionRegistry implements Conditions {
   }
 }
 
-function isShown(each: Case, nowMs: number): boolean {
+function isShown(each: TrackedCondition, nowMs: number): boolean {
   const { lastsMs = 0, holdsMs } = KINDS[each.code];
   // A condition that is reported as single events (`holdsMs`) has provably lasted only until the
   // last event.
@@ -229,7 +233,7 @@ function isShown(each: Case, nowMs: number): boolean {
  * Whether to log a condition as an error. Errors require an operator, so they are logged when the
  * alert fires.
  */
-function isUrgent(each: Case, nowMs: number): boolean {
+function isUrgent(each: TrackedCondition, nowMs: number): boolean {
   const afterMs = urgentAfterMs(each.code);
   if (afterMs === undefined || !isShown(each, nowMs)) return false;
   return nowMs - each.reportedAtMs >= (KINDS[each.code].lastsMs ?? 0) + afterMs;
@@ -245,7 +249,7 @@ function urgentAfterMs(code: ConditionCode): number | undefined {
   return parseDurationMs(alertAfter);
 }
 
-function describe(shown: Case): Condition {
+function describe(shown: TrackedCondition): Condition {
   const { code, sinceMs, finding } = shown;
   const { detail: _, ...subject } = finding;
   const { component, severity, action } = KINDS[code];
@@ -260,13 +264,16 @@ function describe(shown: Case): Condition {
   };
 }
 
-function messageOf({ code, finding }: Case): string {
+function messageOf({ code, finding }: TrackedCondition): string {
   const { meaning } = KINDS[code];
   return finding.detail === undefined ? meaning : `${meaning}: ${finding.detail}`;
 }
 
 /** The subjects as fields of a log line. */
-function aboutOf(cases: readonly Case[]): { readonly about?: string; readonly count?: number } {
+function aboutOf(cases: readonly TrackedCondition[]): {
+  readonly about?: string;
+  readonly count?: number;
+} {
   const texts = cases.slice(0, LISTED_MAX).map(({ finding }) => describeSubject(finding));
   const about = texts.filter((text) => text !== "").join("; ");
   return {

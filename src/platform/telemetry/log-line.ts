@@ -19,7 +19,7 @@ export function formatLine(line: LogLine, format: LogFormat, colours: boolean): 
     colours ? `\u001b[${code}m${text}\u001b[0m` : text;
   const { message, ...rest } = line.fields;
   const stacks: string[] = [];
-  const facts = Object.entries(rest).map(([name, value]) => {
+  const pairs = Object.entries(rest).map(([name, value]) => {
     if (!isError(value)) return `${paint(2, `${name}=`)}${printValue(value)}`;
     stacks.push(...stackOf(value));
     return `${paint(2, `${name}=`)}${JSON.stringify(value.message)}`;
@@ -30,7 +30,7 @@ export function formatLine(line: LogLine, format: LogFormat, colours: boolean): 
   const level = paint(COLOURS[line.level] ?? 0, line.level.padStart(5));
   const target = format === "pretty" ? line.target.replace("stet::", "") : line.target;
   const head = `${paint(2, time)} ${level} ${paint(2, `${target}:`)} ${String(message)}`;
-  return [[head, ...facts].join(" "), ...stacks.map((text) => `    ${text}`)].join("\n");
+  return [[head, ...pairs].join(" "), ...stacks.map((text) => `    ${text}`)].join("\n");
 }
 
 interface PrintedError {

@@ -16,7 +16,7 @@ const IDLE_SHARE_MAX = 0.1;
 export function measureLoopLag(): RecordableHistogram {
   const lag = createHistogram();
   let before = performance.eventLoopUtilization();
-  const look = (pauseMs: number): void => {
+  const sample = (pauseMs: number): void => {
     const dueMs = performance.now() + pauseMs;
     backgroundScheduler.after(pauseMs, () => {
       lag.record(Math.max(1, Math.round((performance.now() - dueMs) * 1e6)));
@@ -24,9 +24,9 @@ export function measureLoopLag(): RecordableHistogram {
       const { utilization } = performance.eventLoopUtilization(now, before);
       before = now;
       const isBusy = utilization > IDLE_SHARE_MAX;
-      look(isBusy ? BUSY_PAUSE_MS : msToNextSecond(performance.now()));
+      sample(isBusy ? BUSY_PAUSE_MS : msToNextSecond(performance.now()));
     });
   };
-  look(BUSY_PAUSE_MS);
+  sample(BUSY_PAUSE_MS);
   return lag;
 }

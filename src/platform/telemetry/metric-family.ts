@@ -7,7 +7,7 @@ const SERIES_MAX = 2_000;
 const OVERFLOW_LABEL = "other";
 
 /** A printed value of a series. */
-export interface Sample {
+export interface MetricSample {
   /** Appended to the name of the family: `_sum`, `_count` or nothing. */
   readonly suffix: string;
   readonly labels: Readonly<Record<string, string>>;
@@ -28,7 +28,7 @@ export interface FamilyDescription {
 
 /** A metric family whose samples can be collected for a scrape. */
 export interface Collectable extends FamilyDescription {
-  samples(): Sample[];
+  samples(): MetricSample[];
   /** Starts a new period of the sliding windows that quantiles cover. */
   rotate(): void;
 }
@@ -51,12 +51,12 @@ abstract class Described implements FamilyDescription {
  * Metrics of one name that differ in their labels. Callers keep the bound metric where the labels
  * are known beforehand; `with` costs a map lookup per label.
  */
-export class Family<Metric> extends Described implements Collectable {
-  readonly #create: () => Metric & Series;
-  readonly #series = new Map<string, BoundSeries<Metric & Series>>();
+export class MetricFamily<Metric> extends Described implements Collectable {
+  readonly #create: () => Metric & MetricSeries;
+  readonly #series = new Map<string, BoundSeries<Metric & MetricSeries>>();
   readonly #root: LabelNode<Metric> = { children: new Map(), metric: undefined };
 
-  constructor(description: FamilyDescription, create: () => Metric & Series) {
+  constructor(description: FamilyDescription, create: () => Metric & MetricSeries) {
     super(description);
     this.#create = create;
   }
@@ -90,7 +90,7 @@ export class Family<Metric> extends Described implements Collectable {
     return [...this.#series.values()];
   }
 
-  samples(): Sample[] {
+  samples(): MetricSample[] {
     return [...this.#series.values()].flatMap(({ labels, metric }) => metric.samples(labels));
   }
 
@@ -113,8 +113,8 @@ export class Family<Metric> extends Described implements Collectable {
 }
 
 /** The interface through which a family collects the samples of one metric. */
-export interface Series {
-  samples(labels: Readonly<Record<string, string>>): Sample[];
+export interface MetricSeries {
+  samples(labels: Readonly<Record<string, string>>): MetricSample[];
   rotate?(): void;
 }
 
@@ -129,7 +129,7 @@ interface LabelNode<Metric> {
 }
 
 /** The value of one counter or gauge. */
-export class Cell implements Counter, Gauge, Series {
+export class ValueSeries implements Counter, Gauge, MetricSeries {
   #value = 0;
 
   add(difference = 1): void {
@@ -140,13 +140,13 @@ export class Cell implements Counter, Gauge, Series {
     this.#value = value;
   }
 
-  samples(labels: Readonly<Record<string, string>>): Sample[] {
+  samples(labels: Readonly<Record<string, string>>): MetricSample[] {
     return [{ suffix: "", labels, value: this.#value }];
   }
 }
 
 /** One summary series: the quantiles, sum and count of the observed values. */
-export class SummaryCell extends Distribution implements Summary, Series {
+export class SummarySeries extends Distribution implements Summary, MetricSeries {
   readonly #maxLabels: readonly string[];
 
   /** @param maxLabels the values of the `quantile` label under which the maximum is printed */
@@ -155,7 +155,7 @@ export class SummaryCell extends Distribution implements Summary, Series {
     this.#maxLabels = maxLabels;
   }
 
-  samples(labels: Readonly<Record<string, string>>): Sample[] {
+  samples(labels: Readonly<Record<string, string>>): MetricSample[] {
     const values = this.quantiles();
     return [
       ...QUANTILES.flatMap((quantile, i) =>
@@ -179,15 +179,15 @@ const HISTOGRAM_BOUNDS: readonly number[] = Array.from({ length: 20 }, (_, i) =>
  * over nodes. It costs nothing until it is printed.
  */
 export class HistogramView extends Described implements Collectable {
-  readonly #source: Family<Summary>;
+  readonly #source: MetricFamily<Summary>;
 
-  constructor(source: Family<Summary>) {
+  constructor(source: MetricFamily<Summary>) {
     const help = `${source.help} Histogram, to be added up over nodes.`;
     super({ name: `${source.name}_hist`, help, type: "histogram", labels: source.labels });
     this.#source = source;
   }
 
-  samples(): Sample[] {
+  samples(): MetricSample[] {
     return this.#source.series().flatMap(({ labels, metric }) => {
       if (!(metric instanceof Distribution)) return [];
       const counts = metric.countsUpTo(HISTOGRAM_BOUNDS);
@@ -203,24 +203,28 @@ export class HistogramView extends Described implements Collectable {
   rotate(): void {}
 }
 
-function bucket(labels: Readonly<Record<string, string>>, bound: string, value: number): Sample {
+function bucket(
+  labels: Readonly<Record<string, string>>,
+  bound: string,
+  value: number,
+): MetricSample {
   return { suffix: "_bucket", labels: { ...labels, le: bound }, value };
 }
 
 /**
- * One series of a `ReadFamily`: its label values, in the order of the label names, and its value.
+ * One series of a `CallbackFamily`: its label values, in the order of the label names, and its value.
  */
-export type Reading = readonly [labels: readonly string[], value: number];
+export type LabelledValue = readonly [labels: readonly string[], value: number];
 
 /**
  * A metric family whose values come from a callback at scrape time, so it costs nothing between
  * scrapes.
  */
-export class ReadFamily extends Described implements Collectable {
-  #read: () => Iterable<Reading> = () => [];
+export class CallbackFamily extends Described implements Collectable {
+  #read: () => Iterable<LabelledValue> = () => [];
 
   /** Sets the callback that supplies the values. Until then, the family prints nothing. */
-  from(read: () => Iterable<Reading>): void {
+  from(read: () => Iterable<LabelledValue>): void {
     this.#read = read;
   }
 
@@ -229,7 +233,7 @@ export class ReadFamily extends Described implements Collectable {
     this.#read = () => [[[], read()]];
   }
 
-  samples(): Sample[] {
+  samples(): MetricSample[] {
     return Array.from(this.#read(), ([values, value]) => ({
       suffix: "",
       labels: Object.fromEntries(this.labels.map((name, i) => [name, values[i] ?? ""])),

@@ -3,7 +3,7 @@ import { changeFeedFamilies } from "./families/change-feed.ts";
 import { eventFamilies } from "./families/events.ts";
 import { ingressFamilies } from "./families/ingress.ts";
 import { connectionFamilies, invokerFamilies } from "./families/invoker.ts";
-import { limitFamilies } from "./families/limits.ts";
+import { flowControlFamilies } from "./families/limits.ts";
 import { logFamilies, metadataFamilies, raftFamilies } from "./families/log.ts";
 import { nodeFamilies } from "./families/node.ts";
 import { partitionFamilies } from "./families/partition.ts";
@@ -13,7 +13,7 @@ import { streamFamilies } from "./families/streams.ts";
 import { subscriptionFamilies } from "./families/subscriptions.ts";
 import { tracingFamilies } from "./families/tracing.ts";
 import { addProcessMetrics } from "./process-metrics.ts";
-import { Registry } from "./registry.ts";
+import { MetricRegistry } from "./registry.ts";
 import { systemClock } from "./system-clock.ts";
 
 /** The node's identity, as every scrape shows it. */
@@ -38,7 +38,7 @@ const ENGINE_PREFIX = "restate_rocksdb_";
 
 /** Declares the metrics. Names and labels follow Restate's, so that its dashboards work. */
 export function createMetrics(options: MetricsOptions) {
-  const registry = new Registry({
+  const registry = new MetricRegistry({
     cluster_name: options.clusterName,
     node_name: options.nodeName,
   });
@@ -50,7 +50,7 @@ export function createMetrics(options: MetricsOptions) {
     streams: streamFamilies(registry),
     subscriptions: subscriptionFamilies(registry),
     invoker: invokerFamilies(registry),
-    limits: limitFamilies(registry),
+    limits: flowControlFamilies(registry),
     connections: connectionFamilies(registry),
     events: eventFamilies(registry),
     log: logFamilies(registry),

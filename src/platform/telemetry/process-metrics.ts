@@ -9,14 +9,14 @@ import process from "node:process";
 import { getHeapStatistics } from "node:v8";
 import { operatingSystem } from "#async/operating-system";
 import { measureLoopLag } from "./loop-lag.ts";
-import type { Sample } from "./metric-family.ts";
-import type { Registry } from "./registry.ts";
+import type { MetricSample } from "./metric-family.ts";
+import type { MetricRegistry } from "./registry.ts";
 
 const NANOSECONDS = 1e-9;
 const MAIN = "main";
 
 /** Adds metrics about the process itself. Nearly all of them are read at scrape time. */
-export function addProcessMetrics(registry: Registry, version: string): void {
+export function addProcessMetrics(registry: MetricRegistry, version: string): void {
   const read = (type: "counter" | "gauge", name: string, help: string, value: () => number): void =>
     registry.read(type, name, help).fromValue(value);
 
@@ -53,7 +53,7 @@ export function addProcessMetrics(registry: Registry, version: string): void {
   addGarbageCollection(registry);
 }
 
-function addEventLoopMetrics(registry: Registry): void {
+function addEventLoopMetrics(registry: MetricRegistry): void {
   const lag = measureLoopLag();
   // The totals of earlier scrapes. Quantiles cover only the time since the last scrape, but totals
   // accumulate.
@@ -81,7 +81,10 @@ function addEventLoopMetrics(registry: Registry): void {
     });
 }
 
-function lagSamples(lag: RecordableHistogram, past: { sum: number; count: number }): Sample[] {
+function lagSamples(
+  lag: RecordableHistogram,
+  past: { sum: number; count: number },
+): MetricSample[] {
   const thread = MAIN;
   const samples = [50, 90, 99, 100].map((percentile) => ({
     suffix: "",
@@ -111,7 +114,7 @@ const COLLECTION_KINDS: ReadonlyMap<unknown, string> = new Map([
  * Records GC pauses. There are about ten per second under load, and the runtime reports them in
  * batches.
  */
-function addGarbageCollection(registry: Registry): void {
+function addGarbageCollection(registry: MetricRegistry): void {
   const pauses = registry.summary("gc_pause_seconds", "Pauses for garbage collection.", [
     "thread",
     "kind",

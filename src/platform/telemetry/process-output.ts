@@ -5,7 +5,7 @@ import type { LogLevel } from "./log-filter.ts";
 import { LogOutput, type LogOutputOptions } from "./log-output.ts";
 
 /** At process exit, each output may block for this long to flush its buffered lines. */
-const LAST_WORDS_MS = 500;
+const EXIT_FLUSH_MS = 500;
 const STDOUT = 1;
 const STDERR = 2;
 
@@ -16,9 +16,9 @@ export function writeToProcess(
   const output = openOutput(STDOUT, options);
   // If both go to the same file, share one buffer, so that lines stay in order when the reader
   // stalls.
-  const problems = isSamePlace(STDOUT, STDERR) ? output : openOutput(STDERR, options);
+  const problems = isSameFile(STDOUT, STDERR) ? output : openOutput(STDERR, options);
   process.on("exit", () => {
-    for (const each of new Set([problems, output])) each.flush(LAST_WORDS_MS);
+    for (const each of new Set([problems, output])) each.flush(EXIT_FLUSH_MS);
   });
   return (level, line) => {
     const stream = level === "error" || level === "warn" ? problems : output;
@@ -47,7 +47,7 @@ function openWithoutWaiting(descriptor: number): number {
   return descriptor;
 }
 
-function isSamePlace(left: number, right: number): boolean {
+function isSameFile(left: number, right: number): boolean {
   const [one, other] = [fstatSync(left), fstatSync(right)];
   return one.dev === other.dev && one.ino === other.ino;
 }

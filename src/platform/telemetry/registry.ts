@@ -1,7 +1,13 @@
 import type { Counter, Gauge, Summary } from "#base/metric";
 import { printFamilies } from "./exposition.ts";
-import type { Collectable, FamilyDescription, FamilyType, Series } from "./metric-family.ts";
-import { Cell, Family, HistogramView, ReadFamily, SummaryCell } from "./metric-family.ts";
+import type { Collectable, FamilyDescription, FamilyType, MetricSeries } from "./metric-family.ts";
+import {
+  CallbackFamily,
+  HistogramView,
+  MetricFamily,
+  SummarySeries,
+  ValueSeries,
+} from "./metric-family.ts";
 
 /**
  * The prefix of all metric names, as in Restate, except those that begin with `stet_` or
@@ -13,7 +19,7 @@ const PREFIX = "restate_";
 const WINDOW_MS = 30_000;
 
 /** Declares metrics, and prints them in the Prometheus text format. */
-export class Registry {
+export class MetricRegistry {
   readonly #families: Collectable[] = [];
   readonly #globalLabels: Readonly<Record<string, string>>;
   #rotatedAtMs = 0;
@@ -28,25 +34,25 @@ export class Registry {
     return this.#families;
   }
 
-  // A `Cell` implements both counter and gauge. The family exposes it as the declared type.
-  readonly counter = this.#declaring<Counter>("counter", () => new Cell());
-  readonly gauge = this.#declaring<Gauge>("gauge", () => new Cell());
-  readonly summary = this.#declaring<Summary>("summary", () => new SummaryCell());
+  // A `ValueSeries` implements both counter and gauge. The family exposes it as the declared type.
+  readonly counter = this.#declaring<Counter>("counter", () => new ValueSeries());
+  readonly gauge = this.#declaring<Gauge>("gauge", () => new ValueSeries());
+  readonly summary = this.#declaring<Summary>("summary", () => new SummarySeries());
   /** A summary, and the same values as a histogram beside it. */
   readonly histogram = this.#declaring<Summary>(
     "summary",
-    () => new SummaryCell(),
+    () => new SummarySeries(),
     (family) => this.#add(new HistogramView(family)),
   );
 
   /**
    * A summary whose maximum is printed as both `1` and `1.0`, since Restate's dashboards use both.
    */
-  readonly poolSummary = this.#declaring<Summary>("summary", () => new SummaryCell(["1", "1.0"]));
+  readonly poolSummary = this.#declaring<Summary>("summary", () => new SummarySeries(["1", "1.0"]));
 
   /** A family whose values are read when they are printed. */
   read(type: "counter" | "gauge", name: string, help: string, labels?: readonly string[]) {
-    const family = new ReadFamily(describe(type, { name, help, labels }));
+    const family = new CallbackFamily(describe(type, { name, help, labels }));
     this.#add(family);
     return family;
   }
@@ -84,11 +90,11 @@ export class Registry {
 
   #declaring<Metric extends object>(
     type: FamilyType,
-    create: () => Metric & Series,
-    onDeclared?: (family: Family<Metric>) => void,
+    create: () => Metric & MetricSeries,
+    onDeclared?: (family: MetricFamily<Metric>) => void,
   ): Declare<Metric> {
     return ((name: string, help: string, labels?: readonly string[]) => {
-      const family = new Family<Metric>(describe(type, { name, help, labels }), create);
+      const family = new MetricFamily<Metric>(describe(type, { name, help, labels }), create);
       this.#add(family);
       onDeclared?.(family);
       return labels === undefined ? family.with() : family;
@@ -103,7 +109,7 @@ export class Registry {
 /** Declares a metric, or with labels a family of them. */
 interface Declare<Metric extends object> {
   (name: string, help: string): Metric;
-  (name: string, help: string, labels: readonly string[]): Family<Metric>;
+  (name: string, help: string, labels: readonly string[]): MetricFamily<Metric>;
 }
 
 interface Declared {

@@ -3,7 +3,7 @@
  */
 import { maskAddress, Secret } from "#base/secret";
 import { SCHEMA_DOCUMENT_NAME } from "#platform/documents/document-table";
-import type { SecretCodec, SecretKeeper } from "#platform/documents/secret-keeper";
+import type { SecretCodec, SecretEncryptor } from "#platform/documents/secret-keeper";
 import type { StoredDeployment } from "./schema-document.ts";
 import type { ResolvedDeployment } from "./types.ts";
 
@@ -27,7 +27,7 @@ export function revealUri({ uri, secretUri }: Address): string {
  * Returns the codec for stored deployments. Without encryption, it stores the full address in
  * `uri`, a form that every version of Stet can read.
  */
-export function deploymentCodec(keeper: SecretKeeper): SecretCodec<StoredDeployment> {
+export function deploymentCodec(keeper: SecretEncryptor): SecretCodec<StoredDeployment> {
   const codec = keeper.codecFor(SCHEMA_DOCUMENT_NAME, secretsOf);
   return {
     settle: codec.settle,

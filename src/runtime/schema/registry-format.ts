@@ -11,7 +11,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Random } from "#base/random";
 import { allows } from "#core/records/formats";
 import { SCHEMA_DOCUMENT_NAME } from "#platform/documents/document-table";
-import { type SecretCodec, SecretKeeper } from "#platform/documents/secret-keeper";
+import { type SecretCodec, SecretEncryptor } from "#platform/documents/secret-keeper";
 import type {
   DocumentFormat,
   DocumentStore,
@@ -55,7 +55,7 @@ export interface RegistryFormatOptions {
   readonly random: Random;
   /** Returns the format that the cluster has enabled. Defaults to the newest format. */
   readonly format?: () => number;
-  readonly secrets?: SecretKeeper;
+  readonly secrets?: SecretEncryptor;
 }
 
 /**
@@ -84,7 +84,7 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
 
   constructor(options: RegistryFormatOptions) {
     this.#options = options;
-    this.#codec = deploymentCodec(options.secrets ?? new SecretKeeper());
+    this.#codec = deploymentCodec(options.secrets ?? new SecretEncryptor());
   }
 
   get bytesMax(): number {

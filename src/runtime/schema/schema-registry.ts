@@ -11,7 +11,7 @@ import {
 } from "#core/model/index";
 import { OBJECT_METADATA, type ObjectSettingName } from "#core/model/object-settings";
 import { allows, type FormatFeature } from "#core/records/formats";
-import type { SecretKeeper } from "#platform/documents/secret-keeper";
+import type { SecretEncryptor } from "#platform/documents/secret-keeper";
 import { VersionedDocument } from "#platform/documents/versioned-document";
 import type { SchemaDefaults } from "./defaults.ts";
 import {
@@ -50,7 +50,7 @@ export interface SchemaRegistryOptions extends Pick<SchemaView, "onUnreadable"> 
    */
   readonly fingerprint?: () => string | undefined;
   /** If omitted, secrets are stored unencrypted. */
-  readonly secrets?: SecretKeeper;
+  readonly secrets?: SecretEncryptor;
   readonly defaults: SchemaDefaults;
   /**
    * Headers that distinguish two deployments at the same address (`deployment-routing-headers`).

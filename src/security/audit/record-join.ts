@@ -1,5 +1,5 @@
 import { ServerError } from "#core/errors/index";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { NewNode } from "#security/ca/authority";
 import { JOIN } from "#security/permissions/node-pages";
 import type { AuditLog } from "./audit-log.ts";
@@ -7,7 +7,7 @@ import type { AuditLog } from "./audit-log.ts";
 /** Records which nodes get a certificate, and who was refused one. */
 export async function recordJoin(
   log: AuditLog,
-  { node, connection }: { readonly node: NewNode; readonly connection: ConnectionFacts },
+  { node, connection }: { readonly node: NewNode; readonly connection: ConnectionInfo },
   admit: () => Promise<string | undefined>,
 ): Promise<string | undefined> {
   const target = node.name;

@@ -1,6 +1,6 @@
 import { Socket } from "node:net";
 import type { ToolCall, ToolCallAuditor } from "#cluster";
-import { readFacts } from "#platform/listener/connection-facts";
+import { readConnectionInfo } from "#platform/listener/connection-facts";
 import type { Identity } from "#security/auth/identity";
 import type { FindHolder } from "#security/tls/tool-roles";
 import type { AuditLog } from "./audit-log.ts";
@@ -42,7 +42,7 @@ export function toolWitness(log: AuditLog, findHolder: FindHolder): ToolCallAudi
 function factsOf(connection: ToolCall["connection"]) {
   const address = { port: "node", localPort: undefined } as const;
   if (!(connection instanceof Socket)) return { ...address, remoteAddress: undefined };
-  return readFacts(connection, { ...address, localPort: connection.localPort });
+  return readConnectionInfo(connection, { ...address, localPort: connection.localPort });
 }
 
 function codeOf(error: unknown): string {

@@ -1,4 +1,4 @@
-import { isFromHere } from "#platform/listener/connection-facts";
+import { isLocalClient } from "#platform/listener/connection-facts";
 import { type Authenticator, NEVER_MS } from "./identity.ts";
 import type { TokenRegistry } from "./token-registry.ts";
 
@@ -9,7 +9,7 @@ import type { TokenRegistry } from "./token-registry.ts";
 export function firstOperator(tokens: Pick<TokenRegistry, "isProtected">): Authenticator {
   return {
     identify: ({ connection }) =>
-      tokens.isProtected || !isFromHere(connection)
+      tokens.isProtected || !isLocalClient(connection)
         ? undefined
         : { name: "this machine", proof: "open", roles: ["admin"], expiresAtMs: NEVER_MS },
   };

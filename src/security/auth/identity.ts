@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { Secret } from "#base/secret";
 import type { Role } from "#core/model/role-names";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { RestrictedRole } from "#security/permissions/grants";
 import type { TokenRestrictions } from "#security/permissions/limits";
 import type { Rate } from "#security/permissions/rate";
@@ -9,7 +9,7 @@ import type { Rate } from "#security/permissions/rate";
 /** The parts of a request that identify its caller. */
 export interface Credentials {
   readonly headers: Pick<IncomingHttpHeaders, "authorization" | "cookie">;
-  readonly connection: ConnectionFacts;
+  readonly connection: ConnectionInfo;
   /**
    * For the audit log: the object of the request, such as an invocation id, and the request's id.
    */

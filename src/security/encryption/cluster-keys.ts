@@ -9,7 +9,7 @@ import type { Conditions } from "#core/conditions/condition-table";
 import { ServerError } from "#core/errors/index";
 import { findScopeNameProblem } from "#core/model/scope-name";
 import { allows } from "#core/records/formats";
-import { type DocumentCopies, requireFollowed } from "#platform/documents/document-copies";
+import { type DocumentCopies, requireCopiesCurrent } from "#platform/documents/document-copies";
 import { SCHEMA_DOCUMENT_NAME } from "#platform/documents/document-table";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import { Encryption } from "./encryption.ts";
@@ -283,7 +283,7 @@ export class ClusterKeys {
       this.#nodesBehind().then(dropCaches),
       isDraft ? this.#follow() : { pending: [], notReached: [] },
     ]);
-    requireFollowed(copies, `The key of "${name}" is destroyed`);
+    requireCopiesCurrent(copies, `The key of "${name}" is destroyed`);
     const nodes = pendingNodes.map((nodeId) => `node ${nodeId}, which has not confirmed it`);
     const notReached = [...copies.notReached, ...nodes];
     const signed = await this.#changeReceipt(name, (book) =>

@@ -9,7 +9,7 @@ import type { DocumentStore } from "#platform/documents/versioned-document";
 import type { Authenticator } from "#security/auth/identity";
 import type { FindProviderToken } from "#security/auth/without-credentials";
 import { IdentityProvider } from "./identity-provider.ts";
-import { createFetch, type WayOut } from "./provider-fetch.ts";
+import { createFetch, type OutboundRules } from "./provider-fetch.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
 import { findProviderToken, providerTokens } from "./provider-tokens.ts";
 import { SessionRegistry } from "./session-registry.ts";
@@ -17,7 +17,7 @@ import { SignInService } from "./sign-in-service.ts";
 
 export interface OidcOptions {
   readonly providers: readonly ProviderSettings[];
-  readonly wayOut: WayOut;
+  readonly wayOut: OutboundRules;
   /** The cluster's metadata store (`Metadata` of `#cluster`). */
   readonly documents: DocumentStore;
   /** Whether all nodes support roles with limits. */

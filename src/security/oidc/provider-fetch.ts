@@ -1,6 +1,6 @@
-import { sendBounded, type WayOut } from "#platform/outbound/bounded-request";
+import { type OutboundRules, sendBounded } from "#platform/outbound/bounded-request";
 
-export type { WayOut };
+export type { OutboundRules };
 
 /** The subset of the `fetch` options that this module supports. */
 interface Init {
@@ -20,7 +20,7 @@ const ANSWER_BYTES_MAX = 1024 * 1024;
  * Creates a `fetch` that uses this machine's proxies and certificates, and limits time and size. It
  * never follows redirects.
  */
-export function createFetch(way: WayOut, timeoutMs = ANSWER_MS_MAX): ProviderFetch {
+export function createFetch(way: OutboundRules, timeoutMs = ANSWER_MS_MAX): ProviderFetch {
   return async (url, { method = "GET", headers = {}, body } = {}) => {
     const request = {
       method,

@@ -5,7 +5,7 @@ import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import { Secret } from "#base/secret";
 import { ServerError } from "#core/errors/index";
-import type { SecretKeeper } from "#platform/documents/secret-keeper";
+import type { SecretEncryptor } from "#platform/documents/secret-keeper";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import { type Grant, SIGNED_TOKEN_PREFIX } from "./grant.ts";
 import { decodeShortGrant, encodeShortGrant } from "./short-grant.ts";
@@ -37,7 +37,7 @@ interface Content {
 
 export interface SigningKeysOptions {
   readonly documents: DocumentStore;
-  readonly secrets: SecretKeeper;
+  readonly secrets: SecretEncryptor;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

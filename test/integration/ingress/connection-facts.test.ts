@@ -7,7 +7,7 @@ import { Http1Server } from "#api/ingress/http1/http1-server";
 import { Http2Server } from "#api/ingress/http2/http2-server";
 import { NodeHttp2Server } from "#api/ingress/transport/node-http2-server";
 import { ByteBudget } from "#async/byte-budget";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";
 import type { ServerExchange } from "#platform/listener/server-exchange";
@@ -15,7 +15,7 @@ import { FAKE_CLOCK } from "../../unit/api/ingress/support.ts";
 
 const bodies = { requestBytesMax: 1_000, budget: new ByteBudget(2_000) };
 const answers = new ByteBudget(1_000);
-const seen: ConnectionFacts[] = [];
+const seen: ConnectionInfo[] = [];
 let listener: Listener;
 afterEach(() => listener.close());
 

@@ -7,10 +7,10 @@ import { expect, onTestFinished, test } from "vitest";
 import { Http1Server } from "#api/ingress/http1/http1-server";
 import { RequestParser } from "#api/ingress/http1/request-parser";
 import { ByteBudget } from "#async/byte-budget";
-import type { ConnectionTaker } from "#platform/listener/connection-server";
+import type { ConnectionAcceptor } from "#platform/listener/connection-server";
 import { Listener } from "#platform/listener/listener";
 import type { ServerExchange } from "#platform/listener/server-exchange";
-import { WaitingRoom } from "#platform/listener/waiting-room";
+import { StartupServer } from "#platform/listener/waiting-room";
 import { FAKE_CLOCK } from "../../unit/api/ingress/support.ts";
 
 const OK = { status: 200, headers: [], body: Buffer.from("ok") };
@@ -27,9 +27,9 @@ async function send(requests: string, { isStarting = false } = {}) {
     clock: FAKE_CLOCK,
     sweepIntervalMs: 3_600_000,
   });
-  const room = new WaitingRoom(() => "The node starts");
+  const room = new StartupServer(() => "The node starts");
   const accepted = Promise.withResolvers<Socket>();
-  const taker: ConnectionTaker = {
+  const taker: ConnectionAcceptor = {
     accept(socket, first, facts) {
       (isStarting ? room.http1 : http1).accept(socket, first, facts);
       accepted.resolve(socket);

@@ -7,7 +7,7 @@ import { backgroundScheduler } from "#async/timers";
 import { readPage } from "#core/state-machine/streams/read-page";
 import type { StreamHead } from "#core/state-machine/streams/stream-rows";
 import { eventually } from "#fixtures/eventually";
-import { SecretKeeper } from "#platform/documents/secret-keeper";
+import { SecretEncryptor } from "#platform/documents/secret-keeper";
 import { Authorizer } from "#security/auth/authorizer";
 import { SigningKeys } from "#security/signing/signing-keys";
 import { FAKE_CLOCK, FakeLogger, FakeRandom } from "../../unit/api/ingress/support.ts";
@@ -39,7 +39,7 @@ afterEach(async () => {
 
 async function open(limits: Partial<IngressLimits>, more = {}, readersMax = 1_000) {
   const common = { clock: FAKE_CLOCK, logger: new FakeLogger() };
-  const stores = { documents: new MemoryDocuments(), secrets: new SecretKeeper() };
+  const stores = { documents: new MemoryDocuments(), secrets: new SecretEncryptor() };
   const keys = await SigningKeys.open({ ...common, ...stores, random: new FakeRandom() });
   await keys.create();
   const streams: StreamOptions = {

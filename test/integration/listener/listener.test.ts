@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
-import type { ConnectionTaker } from "#platform/listener/connection-server";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionAcceptor } from "#platform/listener/connection-server";
 import { Listener } from "#platform/listener/listener";
 import { Journal } from "../cluster/transport/transport-harness.ts";
 
@@ -16,11 +16,11 @@ const HTTP2_PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 let listener: Listener;
 let port: number;
 let taken: Journal<string>;
-let facts: ConnectionFacts[];
+let facts: ConnectionInfo[];
 let clients: Socket[];
 
 /** Notes what arrives until a line ends. */
-function takerOf(name: string): ConnectionTaker {
+function takerOf(name: string): ConnectionAcceptor {
   return {
     accept(socket, first, connection) {
       facts.push(connection);

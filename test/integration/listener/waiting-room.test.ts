@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 
 import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";
-import { WaitingRoom } from "#platform/listener/waiting-room";
+import { StartupServer } from "#platform/listener/waiting-room";
 
 interface Answer {
   readonly status: number | undefined;
@@ -17,7 +17,7 @@ let listener: Listener;
 let port: number;
 
 beforeEach(async () => {
-  const servers = new WaitingRoom(() => "This node waits for stet-2");
+  const servers = new StartupServer(() => "This node waits for stet-2");
   listener = new Listener({ port: "admin", servers });
   const bound = await listener.listen({ host: "127.0.0.1", port: 0 });
   port = "port" in bound ? bound.port : 0;

@@ -1,5 +1,5 @@
 import { SERVER_FLAGS } from "#cli/server-flags";
-import { INHERITED, inherit } from "#platform/config/inherit";
+import { INHERITED_LISTENER_KEYS, inheritSettings } from "#platform/config/inherit";
 import { invocationShape } from "#platform/config/invocation-section";
 import { WELL_KNOWN_VARIABLES } from "#platform/config/layers";
 import { PORTS, resolveListener } from "#platform/config/listener";
@@ -66,7 +66,9 @@ const WITHOUT_EFFECT = `## Without effect
 
 Stet accepts these keys, so that files for Restate work, but they have no effect in this version.`;
 
-const DEFAULTS = fileSchema.encode(inherit(fileSchema.parse({}), { hostName: "the host name" }));
+const DEFAULTS = fileSchema.encode(
+  inheritSettings(fileSchema.parse({}), { hostName: "the host name" }),
+);
 
 /** Every key, with its variable, its flag, what it takes, and its default. */
 export function configurationPage(): string {
@@ -111,7 +113,7 @@ function printKey({ key, accepted, description }: KnownKey): string {
 function defaultOf(key: string): string {
   if (key === "node-name") return "the host name";
   const { port = "node", name = "" } = LISTENER_KEY.exec(key)?.groups ?? {};
-  if (port !== "node" && INHERITED.some((inherited) => inherited === name)) {
+  if (port !== "node" && INHERITED_LISTENER_KEYS.some((inherited) => inherited === name)) {
     return `that of \`${name}\``;
   }
   let value: unknown = DEFAULTS;

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { inherit } from "#platform/config/inherit";
+import { inheritSettings } from "#platform/config/inherit";
 import { fileSchema } from "#platform/config/schema";
 import { ROOT } from "../source-files.ts";
 import { table } from "./markdown.ts";
@@ -502,7 +502,9 @@ const OBJECT_LISTS: readonly Limit[] = [
   ],
 ];
 
-const DEFAULTS = fileSchema.encode(inherit(fileSchema.parse({}), { hostName: "the host name" }));
+const DEFAULTS = fileSchema.encode(
+  inheritSettings(fileSchema.parse({}), { hostName: "the host name" }),
+);
 
 /** What there may be at most, with what happens beyond. */
 export function maximumsPage(): string {

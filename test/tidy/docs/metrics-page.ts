@@ -3,7 +3,7 @@ import { changeFeedFamilies } from "#platform/telemetry/families/change-feed";
 import { eventFamilies } from "#platform/telemetry/families/events";
 import { ingressFamilies } from "#platform/telemetry/families/ingress";
 import { connectionFamilies, invokerFamilies } from "#platform/telemetry/families/invoker";
-import { limitFamilies } from "#platform/telemetry/families/limits";
+import { flowControlFamilies } from "#platform/telemetry/families/limits";
 import { logFamilies, metadataFamilies, raftFamilies } from "#platform/telemetry/families/log";
 import { nodeFamilies } from "#platform/telemetry/families/node";
 import { partitionFamilies } from "#platform/telemetry/families/partition";
@@ -14,7 +14,7 @@ import { subscriptionFamilies } from "#platform/telemetry/families/subscriptions
 import { tracingFamilies } from "#platform/telemetry/families/tracing";
 import type { FamilyDescription } from "#platform/telemetry/index";
 import { addProcessMetrics } from "#platform/telemetry/process-metrics";
-import { Registry } from "#platform/telemetry/registry";
+import { MetricRegistry } from "#platform/telemetry/registry";
 import { wrap } from "./markdown.ts";
 
 const INTRODUCTION = `# Metrics
@@ -41,12 +41,15 @@ cluster have one as well. The leader *proposes* a record to the group. The recor
 when enough replicas have it on disk, and then *applied*.`;
 
 /** Who declares what, in the order of the page. */
-const GROUPS: readonly (readonly [title: string, declare: (registry: Registry) => unknown])[] = [
+const GROUPS: readonly (readonly [
+  title: string,
+  declare: (registry: MetricRegistry) => unknown,
+])[] = [
   ["Calls", ingressFamilies],
   ["Subscriptions", subscriptionFamilies],
   ["Handlers", invokerFamilies],
   ["Connections to deployments", connectionFamilies],
-  ["Limits", limitFamilies],
+  ["Limits", flowControlFamilies],
   ["Outgoing events", eventFamilies],
   ["Partitions", partitionFamilies],
   ["The node and its neighbours", nodeFamilies],
@@ -65,7 +68,7 @@ const GROUPS: readonly (readonly [title: string, declare: (registry: Registry) =
 /** Every metric, by the part of the server that it is about. */
 export function metricsPage(): string {
   const groups = GROUPS.flatMap(([title, declare]) => {
-    const registry = new Registry({});
+    const registry = new MetricRegistry({});
     declare(registry);
     return [`## ${title}`, registry.families.map(printFamily).join("\n")];
   });

@@ -5,8 +5,8 @@ import type { CreatedToken, TokenList, TokenReply } from "#core/api-types/access
 import { hasCode } from "#core/errors/index";
 import { ROLE_NAMES } from "#core/model/role-names";
 import { allows } from "#core/records/formats";
-import { requireFollowed } from "#platform/documents/document-copies";
-import { type ConnectionFacts, isFromHere } from "#platform/listener/connection-facts";
+import { requireCopiesCurrent } from "#platform/documents/document-copies";
+import { type ConnectionInfo, isLocalClient } from "#platform/listener/connection-facts";
 import type { Authenticator } from "#security/auth/identity";
 import { createSecret, hashOf, type StoredToken } from "#security/auth/token-book";
 import type { TokenRegistry } from "#security/auth/token-registry";
@@ -141,7 +141,7 @@ const revokeToken = route({
     const endedCount = (await oidc?.sessions.end(isOfIt)) ?? 0;
     if (endedCount > 0 && !tokens.list().some(isOfIt)) return { status: 204 };
     const whenFollowed = async (done: string) => {
-      requireFollowed(await copies.follow("access/tokens"), done);
+      requireCopiesCurrent(await copies.follow("access/tokens"), done);
     };
     await tokens.remove(name, query.open).catch(async (error: unknown) => {
       // An operator who repeats the request wants to know whether the backups contain the
@@ -208,10 +208,10 @@ function printTime(atMs: number | undefined): string | undefined {
  * @throws AdminError `ROLE_INSUFFICIENT`
  */
 export function refuseOthers(
-  connection: ConnectionFacts,
+  connection: ConnectionInfo,
   { tokens, authenticators }: Pick<AccessServices, "tokens" | "authenticators">,
 ): void {
-  if (tokens.isProtected || authenticators.length > 0 || isFromHere(connection)) return;
+  if (tokens.isProtected || authenticators.length > 0 || isLocalClient(connection)) return;
   const text = "Do this on the machine of a node: without tokens, other machines prove nothing";
   throw new AdminError("ROLE_INSUFFICIENT", text);
 }

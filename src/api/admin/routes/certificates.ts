@@ -8,7 +8,7 @@ import type {
 import { ServerError } from "#core/errors/index";
 import { ROLE_NAMES } from "#core/model/role-names";
 import { allows } from "#core/records/formats";
-import { requireFollowed } from "#platform/documents/document-copies";
+import { requireCopiesCurrent } from "#platform/documents/document-copies";
 import type { CertificateService } from "#security/ca/certificate-service";
 import { durationSchema } from "../duration-schema.ts";
 import { routeWith } from "../route.ts";
@@ -159,7 +159,7 @@ const revokeCertificate = route({
     const { certificates, copies } = services;
     await certificates.revoke(body.name);
     const report = await copies.follow("access/revoked-certificates");
-    requireFollowed(report, `The certificates of "${body.name}" are revoked`);
+    requireCopiesCurrent(report, `The certificates of "${body.name}" are revoked`);
     return { status: 204 };
   },
 });

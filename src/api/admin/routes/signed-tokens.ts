@@ -11,7 +11,7 @@ import {
   streamPathOf,
 } from "#core/model/index";
 import { allows } from "#core/records/formats";
-import { requireFollowed } from "#platform/documents/document-copies";
+import { requireCopiesCurrent } from "#platform/documents/document-copies";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import { outsideLimits } from "#runtime/partition/index";
 import {
@@ -197,7 +197,7 @@ const rotateSigningKey = route({
     requireKeys(services);
     const generation = await services.signing.keys.rotate();
     const copies = await services.copies.follow("access/signing-keys");
-    requireFollowed(copies, "Signed links and tokens are revoked");
+    requireCopiesCurrent(copies, "Signed links and tokens are revoked");
     const json: RotatedSigningKey = { generation };
     return { status: 200, json, recorded: { facts: { generation } } };
   },

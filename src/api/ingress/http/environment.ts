@@ -4,7 +4,7 @@ import type { Clock } from "#base/clock";
 import type { Random } from "#base/random";
 import type { ChangeFeed } from "#connectors/change-feed/change-feed";
 import type { ServerError } from "#core/errors/index";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { IngressResponse } from "#platform/listener/server-exchange";
 import type { StreamedResponse } from "#platform/listener/streamed-response";
 import type { CallTracer } from "#runtime/calls/call-tracer";
@@ -13,11 +13,11 @@ import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { ObjectLists } from "#runtime/objects/object-lists";
 import type { Admission, PartitionClient } from "#runtime/partition/index";
 import type { LinkFacts, LinkRequest } from "#runtime/partition/inspection/link-question";
+import type { GatePartitions } from "#runtime/submit/record-gate";
 import type { Audit } from "#security/audit/no-audit";
 import type { Authorizer } from "#security/auth/authorizer";
 import type { FindProviderToken } from "#security/auth/without-credentials";
 import type { TokenRestrictions } from "#security/permissions/limits";
-import type { GatePartitions } from "#runtime/submit/record-gate";
 import type { SigningKeys } from "#security/signing/signing-keys";
 import type { IngressRequest } from "./ingress-request.ts";
 
@@ -27,7 +27,7 @@ import type { IngressRequest } from "./ingress-request.ts";
  */
 export interface DialInService {
   /** Returns the reason to refuse a process that dials in, or undefined if it is allowed. */
-  findProblem(secret: string | undefined, connection: ConnectionFacts): string | undefined;
+  findProblem(secret: string | undefined, connection: ConnectionInfo): string | undefined;
   /**
    * Carries one request over a stream that the process opened. `answers` holds the parts of the
    * response, and the result yields the parts of the request.

@@ -14,7 +14,7 @@
 import type { Socket } from "node:net";
 import type { ByteBudget } from "#async/byte-budget";
 import { ByteWriter } from "#base/byte-writer";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import { readDirectly, writeDirectly } from "#platform/listener/direct-socket";
 import type { ExchangeHandler, IngressResponse } from "#platform/listener/server-exchange";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
@@ -28,7 +28,7 @@ import { RequestParser, type RequestParserEvents } from "./request-parser.ts";
 import { mayHaveBody, writeResponseHead } from "./response-encoder.ts";
 
 export interface ConnectionHost {
-  readonly facts: ConnectionFacts;
+  readonly facts: ConnectionInfo;
   readonly onExchange: ExchangeHandler;
   readonly bodies: BodyLimits;
   readonly answers: ByteBudget;
@@ -127,7 +127,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     socket.on("close", () => this.#onClose());
   }
 
-  get facts(): ConnectionFacts {
+  get facts(): ConnectionInfo {
     return this.#host.facts;
   }
 

@@ -1,5 +1,5 @@
 import { Abandonable } from "#base/abandonable";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import {
   type IngressResponse,
   inOnePart,
@@ -11,7 +11,7 @@ import { AnswerStream } from "./answer-stream.ts";
 import type { RequestHead } from "./request-head.ts";
 
 export interface ExchangeOwner {
-  readonly facts: ConnectionFacts;
+  readonly facts: ConnectionInfo;
   /**
    * Called when a route needs a body that has not arrived. The client may be waiting for `100
    * Continue`.
@@ -54,7 +54,7 @@ export class Http1Exchange extends Abandonable implements ServerExchange {
     return this.head.contentLength;
   }
 
-  get connection(): ConnectionFacts {
+  get connection(): ConnectionInfo {
     return this.#owner.facts;
   }
 

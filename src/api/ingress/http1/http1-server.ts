@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import type { ByteBudget } from "#async/byte-budget";
 import type { Clock } from "#base/clock";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { ConnectionServer } from "#platform/listener/connection-server";
 import type { IdleConnection } from "#platform/listener/idle-connection";
 import type { ExchangeHandler, IngressResponse } from "#platform/listener/server-exchange";
@@ -73,7 +73,7 @@ export class Http1Server implements ConnectionServer {
       }));
   }
 
-  accept(socket: Socket, first: Buffer, facts: ConnectionFacts): void {
+  accept(socket: Socket, first: Buffer, facts: ConnectionInfo): void {
     const { onExchange, bodies, answers } = this.#options;
     const connection = new Http1Connection(socket, {
       facts,

@@ -36,9 +36,9 @@ import {
   UINT31_MAX,
 } from "#platform/http2/protocol";
 import { ReceiveWindow } from "#platform/http2/receive-window";
-import { SocketWriter, type WriterOwner } from "#platform/http2/socket-writer";
+import { SocketWriter, type SocketWriterOwner } from "#platform/http2/socket-writer";
 import { WaitingSenders } from "#platform/http2/waiting-senders";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import {
   EMPTY_BODY,
   type ExchangeHandler,
@@ -103,8 +103,10 @@ export interface Http2Host {
  * Serves HTTP/2 on one socket. It keeps an `Http2Exchange` for each open stream, passes received
  * frames to it, and writes its frames within the connection's flow-control window.
  */
-export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, GracefulCloseOwner {
-  readonly facts: ConnectionFacts;
+export class Http2Connection
+  implements FrameEvents<RequestHead>, SocketWriterOwner, GracefulCloseOwner
+{
+  readonly facts: ConnectionInfo;
   readonly #host: Http2Host;
   readonly #socket: Socket;
   readonly #receiver: FrameReceiver<RequestHead>;
@@ -135,7 +137,7 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, G
   #sentBytes = 0;
   #stuckSinceMs: number;
 
-  constructor(socket: Socket, facts: ConnectionFacts, host: Http2Host) {
+  constructor(socket: Socket, facts: ConnectionInfo, host: Http2Host) {
     this.#socket = socket;
     this.facts = facts;
     this.#host = host;
@@ -306,7 +308,7 @@ export class Http2Connection implements FrameEvents<RequestHead>, WriterOwner, G
 
   /** Body bytes that may be written now, over all streams. */
   sendRoomBytes(): number {
-    return Math.min(this.#sendWindow, this.#writer.roomBytes);
+    return Math.min(this.#sendWindow, this.#writer.capacityBytes);
   }
 
   /** Writes one DATA frame. The exchange must stay within `sendRoomBytes` and its own window. */

@@ -1,7 +1,7 @@
 import { Abandonable } from "#base/abandonable";
-import type { FramePlace } from "#platform/http2/output-buffer";
+import type { FramePosition } from "#platform/http2/output-buffer";
 import { FRAME_PAYLOAD_BYTES_MAX, HTTP2_ERROR } from "#platform/http2/protocol";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import {
   EMPTY_BODY,
   type IngressResponse,
@@ -37,7 +37,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
    * The position of the latest HEADERS or DATA frame in the output, so that END_STREAM can be set
    * on it.
    */
-  readonly lastFrame: FramePlace = { block: undefined, offset: 0, epoch: -1 };
+  readonly lastFrame: FramePosition = { block: undefined, offset: 0, epoch: -1 };
 
   readonly #owner: Http2Connection;
   readonly #head: RequestHead;
@@ -95,7 +95,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
     return this.#head.contentLength;
   }
 
-  get connection(): ConnectionFacts {
+  get connection(): ConnectionInfo {
     return this.#owner.facts;
   }
 

@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import type { ByteBudget } from "#async/byte-budget";
 import type { Clock } from "#base/clock";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { ConnectionServer } from "#platform/listener/connection-server";
 import type { IdleConnection } from "#platform/listener/idle-connection";
 import type { ExchangeHandler, IngressResponse } from "#platform/listener/server-exchange";
@@ -58,7 +58,7 @@ export class Http2Server implements ConnectionServer {
     });
   }
 
-  accept(socket: Socket, first: Buffer, facts: ConnectionFacts): void {
+  accept(socket: Socket, first: Buffer, facts: ConnectionInfo): void {
     const connection = new Http2Connection(socket, facts, this.#host);
     this.#connections.add(connection);
     this.#sweeper ??= this.#startSweeper();

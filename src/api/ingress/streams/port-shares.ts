@@ -1,5 +1,5 @@
 import type { ByteBudget } from "#async/byte-budget";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import { IngressError } from "#runtime/submit/ingress-error";
 import type { Reader } from "./reader.ts";
 import { type ShareOwner, Shares } from "./shares.ts";
@@ -26,8 +26,8 @@ const UNREAD_SHARE = 0.25;
 export class PortShares {
   readonly #capacity: PortCapacity;
   /** Each connection is charged to the owner of its first reader. */
-  readonly #connections = new Shares<ConnectionFacts>();
-  readonly #readers = new Map<ConnectionFacts, Set<Reader>>();
+  readonly #connections = new Shares<ConnectionInfo>();
+  readonly #readers = new Map<ConnectionInfo, Set<Reader>>();
   readonly #unread = new Shares<() => void>();
 
   constructor(capacity: PortCapacity) {
@@ -45,7 +45,7 @@ export class PortShares {
    *
    * @throws IngressError if the port is full and the owner already has its share
    */
-  makeRoom(connection: ConnectionFacts, owner: ShareOwner): void {
+  makeRoom(connection: ConnectionInfo, owner: ShareOwner): void {
     const countMax = Math.max(1, Math.floor(this.#capacity.connectionsMax * CONNECTIONS_SHARE));
     if (this.#readers.size < countMax || this.#readers.has(connection)) return;
     const victim = this.#connections.findVictimFor(owner);

@@ -1,7 +1,7 @@
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
 import { FIRST_OFFSET, type StreamOffset } from "#core/model/index";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { Batch } from "./batch.ts";
 import { BATCH_BYTES, type Feed, type Followed, type Waiter } from "./feed.ts";
 import type { PageRead, PageReads } from "./page-reads.ts";
@@ -22,7 +22,7 @@ export interface ReaderHost {
 export interface ReaderClient {
   readonly owner: ShareOwner;
   readonly port: PortShares;
-  readonly connection: ConnectionFacts;
+  readonly connection: ConnectionInfo;
   /** The time at which the client's signed token expires, or undefined if it has no such token. */
   readonly expiresAtMs: number | undefined;
 }
@@ -127,7 +127,7 @@ export class Reader implements Waiter {
    * Waits until the client has read a part of this size. Rejects with `ReaderStalled` if the reader
    * ends meanwhile, or if the port needs the memory.
    */
-  untilRoom(room: Promise<void>, bytes: number): Promise<void> {
+  untilDrained(room: Promise<void>, bytes: number): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     let timer: ScheduledCall | undefined;
     const cutNow = () => reject(new ReaderStalled());

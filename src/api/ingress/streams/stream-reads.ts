@@ -150,7 +150,7 @@ function countedPage({ status, headers, body }: IngressResponse, reader: Reader)
   return {
     status,
     headers,
-    untilRoom: (room) => reader.untilRoom(room, body.length),
+    untilDrained: (room) => reader.untilDrained(room, body.length),
     async *parts() {
       yield body;
     },
@@ -169,7 +169,7 @@ function eventResponse(
   return {
     status: 200,
     headers,
-    untilRoom: (room) => reader.untilRoom(room, events.lastBytes),
+    untilDrained: (room) => reader.untilDrained(room, events.lastBytes),
     parts(signal) {
       if (signal.aborted) reader.end();
       signal.addEventListener("abort", () => reader.end());

@@ -9,11 +9,11 @@ import {
 import type { Socket } from "node:net";
 import type { ByteBudget } from "#async/byte-budget";
 import { assertPresent } from "#base/assert";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { ConnectionServer } from "#platform/listener/connection-server";
 import {
   HTTP2_SESSION_LIMITS,
-  onStandstill,
+  onSessionIdle,
   stopUpload,
   unread,
 } from "#platform/listener/http2-connection";
@@ -73,7 +73,7 @@ export class NodeHttp2Server implements ConnectionServer {
   readonly #server: Http2Server;
   readonly #sessions = new Set<ServerHttp2Session>();
   /** The connection whose session is being created. `accept` sets it for the `session` event. */
-  #facts: ConnectionFacts | undefined;
+  #facts: ConnectionInfo | undefined;
   readonly #exchanges = new Set<Http2Exchange>();
 
   constructor(options: NodeHttp2ServerOptions) {
@@ -93,7 +93,7 @@ export class NodeHttp2Server implements ConnectionServer {
       session.on("close", () => this.#sessions.delete(session));
       session.on("error", () => session.destroy());
       session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
-      onStandstill(session, waits.idleMs, () => session.close());
+      onSessionIdle(session, waits.idleMs, () => session.close());
       // Listen on the session, because a stream that was reset immediately no longer refers to its
       // session.
       session.on("stream", (stream, fields, _flags, rawHeaders: readonly string[]) => {
@@ -123,7 +123,7 @@ export class NodeHttp2Server implements ConnectionServer {
     return [];
   }
 
-  accept(socket: Socket, first: Buffer, facts: ConnectionFacts): void {
+  accept(socket: Socket, first: Buffer, facts: ConnectionInfo): void {
     this.#facts = facts;
     this.#server.emit("connection", unread(socket, first));
   }
@@ -145,7 +145,7 @@ export class NodeHttp2Server implements ConnectionServer {
 }
 
 interface Http2ExchangeOptions {
-  readonly connection: ConnectionFacts;
+  readonly connection: ConnectionInfo;
   readonly fields: IncomingHttpHeaders;
   readonly rawHeaders: readonly string[];
   readonly bodies: BodyLimits;
@@ -159,7 +159,7 @@ class Http2Exchange implements ServerExchange {
   readonly target: string;
   readonly headers: readonly string[];
   readonly contentLength: number | undefined;
-  readonly connection: ConnectionFacts;
+  readonly connection: ConnectionInfo;
   readonly #stream: ServerHttp2Stream;
   readonly #bodies: BodyLimits;
   readonly #answers: ByteBudget;

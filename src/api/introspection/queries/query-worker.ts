@@ -9,7 +9,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { operatingSystem } from "#async/operating-system";
 import { assertPresent } from "#base/assert";
-import { tuneV8, withUsualFlags } from "#platform/v8-flags";
+import { tuneV8, withDefaultV8Flags } from "#platform/v8-flags";
 import { QueryEngine } from "../engine/query-engine.ts";
 import { InvocationLists } from "../lists/invocation-lists.ts";
 import { Channel } from "../process/channel.ts";
@@ -100,7 +100,7 @@ function send(message: FromWorker): void {
   // after that.
   if (message.kind === "end" && !hasAnswered) {
     hasAnswered = true;
-    withUsualFlags(() => import.meta.keepCompiled?.("query"));
+    withDefaultV8Flags(() => import.meta.keepCompiled?.("query"));
   }
   channel.send(message);
 }

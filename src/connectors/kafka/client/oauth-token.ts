@@ -1,6 +1,6 @@
 /** Tokens for SASL OAUTHBEARER. */
 import type { AwsHost } from "#platform/aws/index";
-import { sendBounded, type WayOut } from "#platform/outbound/bounded-request";
+import { type OutboundRules, sendBounded } from "#platform/outbound/bounded-request";
 import {
   choiceOf,
   invalidProperty,
@@ -14,7 +14,7 @@ const TIMEOUT_MS = 8_000;
 const ANSWER_BYTES_MAX = 256 * 1024;
 const UNSIGNED_LIFETIME_S = 3_600;
 
-interface TokenOutbound extends WayOut {
+interface TokenOutbound extends OutboundRules {
   readonly aws: AwsHost;
   readonly admit: (host: string) => Promise<void>;
 }

@@ -1,9 +1,9 @@
-import type { Registry } from "../registry.ts";
+import type { MetricRegistry } from "../registry.ts";
 
 /**
  * Metrics of the cluster's backups. Every node with a backup destination reports the same values.
  */
-export function backupFamilies(registry: Registry) {
+export function backupFamilies(registry: MetricRegistry) {
   return {
     age: registry.readGauge(
       "stet_backup_age_seconds",

@@ -1,7 +1,7 @@
-import type { Registry } from "../registry.ts";
+import type { MetricRegistry } from "../registry.ts";
 
 /** Metrics of the change feed and its readers. */
-export function changeFeedFamilies(registry: Registry) {
+export function changeFeedFamilies(registry: MetricRegistry) {
   return {
     bytes: registry.gauge(
       "stet_change_feed_bytes",

@@ -1,7 +1,7 @@
-import type { Registry } from "../registry.ts";
+import type { MetricRegistry } from "../registry.ts";
 
 /** Deliveries of outgoing events. */
-export function eventFamilies(registry: Registry) {
+export function eventFamilies(registry: MetricRegistry) {
   return {
     attempts: registry.counter(
       "stet_event_attempts_total",

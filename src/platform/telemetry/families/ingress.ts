@@ -1,7 +1,7 @@
-import type { Registry } from "../registry.ts";
+import type { MetricRegistry } from "../registry.ts";
 
 /** Metrics of client requests, and of their routing to partition leaders. */
-export function ingressFamilies(registry: Registry) {
+export function ingressFamilies(registry: MetricRegistry) {
   return {
     /**
      * Labels: status = admitted, rate-limited (no other label), completed, request_error,

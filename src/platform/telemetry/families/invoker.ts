@@ -1,7 +1,7 @@
-import type { Registry } from "../registry.ts";
+import type { MetricRegistry } from "../registry.ts";
 
 /** Metrics of invocation attempts and their traffic to deployments. */
-export function invokerFamilies(registry: Registry) {
+export function invokerFamilies(registry: MetricRegistry) {
   return {
     /** Labels: status = started, completed, suspended, failed; partition; transient if failed. */
     attempts: registry.counter(
@@ -66,7 +66,7 @@ export function invokerFamilies(registry: Registry) {
 }
 
 /** Connections to deployments. */
-export function connectionFamilies(registry: Registry) {
+export function connectionFamilies(registry: MetricRegistry) {
   const counter = (name: string, help: string) => registry.counter(`connection_pool_${name}`, help);
   const summary = (name: string, help: string) =>
     registry.poolSummary(`connection_pool_${name}`, help);

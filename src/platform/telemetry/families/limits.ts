@@ -1,9 +1,9 @@
-import type { Registry } from "../registry.ts";
+import type { MetricRegistry } from "../registry.ts";
 
 /**
  * Metrics of flow control. Each node reports the limits that it coordinates, by the rule's pattern.
  */
-export function limitFamilies(registry: Registry) {
+export function flowControlFamilies(registry: MetricRegistry) {
   return {
     waiting: registry.readGauge(
       "stet_limit_waiting_calls",

@@ -1,7 +1,7 @@
-import type { Registry } from "../registry.ts";
+import type { MetricRegistry } from "../registry.ts";
 
 /** Metrics of the shared log, under the names that Restate uses for its log. */
-export function logFamilies(registry: Registry) {
+export function logFamilies(registry: MetricRegistry) {
   const sequencer = "bifrost_sequencer";
   const loglet = "bifrost_replicatedloglet";
   return {
@@ -46,7 +46,7 @@ export function logFamilies(registry: Registry) {
  * Metrics of the Raft groups on this node. The label `partition` is `metadata` for the metadata
  * group.
  */
-export function raftFamilies(registry: Registry) {
+export function raftFamilies(registry: MetricRegistry) {
   return {
     /** Labels: role = leader, voter, learner, candidate, stopped. */
     groups: registry.readGauge("raft_groups", "Groups on this node by role.", ["role"]),
@@ -119,7 +119,7 @@ export function raftFamilies(registry: Registry) {
 }
 
 /** Metrics of the metadata group, under Restate's names. */
-export function metadataFamilies(registry: Registry) {
+export function metadataFamilies(registry: MetricRegistry) {
   const replicated = "metadata_server_replicated";
   const operation = (name: string, plural: string) => ({
     /** Labels: status = completed, failed. */

@@ -1,7 +1,7 @@
-import type { Registry } from "../registry.ts";
+import type { MetricRegistry } from "../registry.ts";
 
 /** Metrics of the node's state and its part of the cluster. Most are read at scrape time. */
-export function nodeFamilies(registry: Registry) {
+export function nodeFamilies(registry: MetricRegistry) {
   return {
     /** Labels: state = alive, suspect, dead, failing_over. */
     nodes: registry.readGauge("failure_detector_nodes_total", "Nodes by state.", ["state"]),

@@ -1,11 +1,11 @@
-import type { Registry } from "../registry.ts";
+import type { MetricRegistry } from "../registry.ts";
 
 /** Metrics of partition processors and leaders. */
-export function partitionFamilies(registry: Registry) {
+export function partitionFamilies(registry: MetricRegistry) {
   return { ...replicaFamilies(registry), ...leaderFamilies(registry), ...storeFamilies(registry) };
 }
 
-function replicaFamilies(registry: Registry) {
+function replicaFamilies(registry: MetricRegistry) {
   return {
     starts: registry.counter("partition_start_total", "Replicas that were started on this node.", [
       "partition",
@@ -47,7 +47,7 @@ function replicaFamilies(registry: Registry) {
   };
 }
 
-function leaderFamilies(registry: Registry) {
+function leaderFamilies(registry: MetricRegistry) {
   return {
     leaderActions: registry.counter(
       "partition_handle_leader_action_total",
@@ -103,7 +103,7 @@ function leaderFamilies(registry: Registry) {
   };
 }
 
-function storeFamilies(registry: Registry) {
+function storeFamilies(registry: MetricRegistry) {
   return {
     openStores: registry.readGauge("partition_store_num_open", "Open partition stores."),
     unwrittenRows: registry.readGauge(

@@ -1,7 +1,7 @@
-import type { Registry } from "../registry.ts";
+import type { MetricRegistry } from "../registry.ts";
 
 /** Snapshots of partitions in an object store. */
-export function snapshotFamilies(registry: Registry) {
+export function snapshotFamilies(registry: MetricRegistry) {
   return {
     uploads: registry.counter(
       "partition_store_snapshots_upload_total",

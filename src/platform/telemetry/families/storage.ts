@@ -1,5 +1,5 @@
-import type { FamilyDescription, Sample } from "../metric-family.ts";
-import type { Registry } from "../registry.ts";
+import type { FamilyDescription, MetricSample } from "../metric-family.ts";
+import type { MetricRegistry } from "../registry.ts";
 
 /** A distribution as the engine reports it. */
 export interface EngineDistribution {
@@ -99,7 +99,7 @@ export const ENGINE_PROPERTIES: readonly string[] = [
 ];
 
 /** Metrics of the key-value engine, all taken from its `EngineReport`. */
-export function storageFamilies(registry: Registry) {
+export function storageFamilies(registry: MetricRegistry) {
   let report: EngineReport | undefined;
   registry
     .readGauge("rocksdb_statistics_available", "1 if the engine reports about itself.")
@@ -140,11 +140,11 @@ export function storageFamilies(registry: Registry) {
 }
 
 /** Uses the quantiles of Restate's RocksDB metrics, which differ from those of other summaries. */
-function samplesOf(distribution: EngineDistribution | undefined): Sample[] {
+function samplesOf(distribution: EngineDistribution | undefined): MetricSample[] {
   if (distribution === undefined) return [];
   const { p50, p95, p99, max, sum, count } = distribution;
   const labels = { db: DATABASE };
-  const quantile = (name: string, micros: number): Sample => ({
+  const quantile = (name: string, micros: number): MetricSample => ({
     suffix: "",
     labels: { ...labels, quantile: name },
     value: micros * MICROSECONDS,

@@ -1,7 +1,7 @@
-import type { Registry } from "../registry.ts";
+import type { MetricRegistry } from "../registry.ts";
 
 /** Metrics of the clients that use streams over HTTP. */
-export function streamFamilies(registry: Registry) {
+export function streamFamilies(registry: MetricRegistry) {
   return {
     appends: registry.counter("stet_stream_appends_total", "Appends that came over HTTP."),
     appendedBytes: registry.counter(

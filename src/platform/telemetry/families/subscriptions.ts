@@ -1,10 +1,10 @@
-import type { Registry } from "../registry.ts";
+import type { MetricRegistry } from "../registry.ts";
 
 const BY_STREAM = ["subscription", "stream"];
 const BY_TOPIC = ["subscription", "topic", "partition"];
 
 /** Subscriptions to Kafka topics and outbox tables. */
-export function subscriptionFamilies(registry: Registry) {
+export function subscriptionFamilies(registry: MetricRegistry) {
   return {
     records: registry.counter(
       "stet_subscription_records_total",

@@ -1,7 +1,7 @@
-import type { Registry } from "../registry.ts";
+import type { MetricRegistry } from "../registry.ts";
 
 /** The export of traces. */
-export function tracingFamilies(registry: Registry) {
+export function tracingFamilies(registry: MetricRegistry) {
   const exported = registry.counter(
     "stet_tracing_spans_exported_total",
     "Spans that the collector has taken.",

@@ -9,7 +9,7 @@ import { ByteBudget } from "#async/byte-budget";
 import { ServerError } from "#core/errors/index";
 import { readPage } from "#core/state-machine/streams/read-page";
 import type { StreamChunk, StreamHead } from "#core/state-machine/streams/stream-rows";
-import { SecretKeeper } from "#platform/documents/secret-keeper";
+import { SecretEncryptor } from "#platform/documents/secret-keeper";
 import type { ServerExchange } from "#platform/listener/server-exchange";
 import { type StreamedResponse, sendParts } from "#platform/listener/streamed-response";
 import type { StreamRead } from "#runtime/streams/stream-service";
@@ -131,7 +131,7 @@ async function open(readersMax = 1_000) {
   const [time, stream, logger] = [new HandTime(), new MemoryStream(), new FakeLogger()];
   const [documents, secrets, random] = [
     new MemoryDocuments(),
-    new SecretKeeper(),
+    new SecretEncryptor(),
     new FakeRandom(),
   ];
   const keys = await SigningKeys.open({ documents, secrets, clock: time, random, logger });

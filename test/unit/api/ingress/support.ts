@@ -12,7 +12,7 @@ import type { Random } from "#base/random";
 import type { DeploymentId, InvocationId, InvocationRequest } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { silentMetrics } from "#fixtures/silent-metrics";
-import type { ConnectionFacts } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { IngressResponse, ServerExchange } from "#platform/listener/server-exchange";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
@@ -28,7 +28,7 @@ import type {
 import type { InputRule, ResolvedHandler, SchemaView } from "#runtime/schema/index";
 
 /** What is known of connections in tests. */
-export const LOCAL_CLIENT: ConnectionFacts = {
+export const LOCAL_CLIENT: ConnectionInfo = {
   port: "ingress",
   localPort: 8080,
   remoteAddress: "127.0.0.1",

@@ -6,7 +6,7 @@ import { revealedJson, Secret } from "#base/secret";
 import { KafkaClusters } from "#connectors/kafka/index";
 import { SubscriptionRegistry } from "#connectors/subscriptions/subscription-registry";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
-import { SecretKeeper } from "#platform/documents/secret-keeper";
+import { SecretEncryptor } from "#platform/documents/secret-keeper";
 import { revealUri, SchemaRegistry } from "#runtime/schema/index";
 import { Encryption } from "#security/encryption/encryption";
 import { createKeyBook, ringOf } from "#security/encryption/key-book";
@@ -28,7 +28,7 @@ beforeEach(() => {
 
 async function start(format: number, encrypts: boolean) {
   const cipher = () => (encrypts ? encryption.secrets : undefined);
-  const secrets = new SecretKeeper({ cipher, format: () => format });
+  const secrets = new SecretEncryptor({ cipher, format: () => format });
   const parts = { documents, secrets, logger, clock: new FakeClock() };
   const registry = await SchemaRegistry.open({
     ...parts,

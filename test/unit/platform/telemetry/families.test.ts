@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { printFamilies } from "#platform/telemetry/exposition";
 import { storageFamilies } from "#platform/telemetry/families/storage";
 import { createMetrics, ENGINE_PROPERTIES } from "#platform/telemetry/index";
-import { Registry } from "#platform/telemetry/registry";
+import { MetricRegistry } from "#platform/telemetry/registry";
 
 const PAGE = readFileSync(new URL("../../../../docs/metrics.md", import.meta.url), "utf8");
 
@@ -31,7 +31,7 @@ describe("the metrics", () => {
 });
 
 describe("the engine's families", () => {
-  const registry = new Registry({});
+  const registry = new MetricRegistry({});
   const storage = storageFamilies(registry);
 
   function printed(): Promise<string> {

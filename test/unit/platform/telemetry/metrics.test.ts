@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { Distribution } from "#platform/telemetry/distribution";
-import { Registry } from "#platform/telemetry/registry";
+import { MetricRegistry } from "#platform/telemetry/registry";
 
 const GLOBAL = { cluster_name: "c", node_name: "n" };
 
 describe("metrics", () => {
   test("are printed under the names of the original, with the global labels", async () => {
-    const registry = new Registry(GLOBAL);
+    const registry = new MetricRegistry(GLOBAL);
     const requests = registry.counter("ingress_requests_total", "Requests.", ["status", "type"]);
     requests.with("admitted", "").add(3);
     registry.gauge("num_partitions", "Partitions.").set(24);
@@ -21,7 +21,7 @@ describe("metrics", () => {
   });
 
   test("collect durations as summaries with four quantiles, sum and count", async () => {
-    const registry = new Registry({});
+    const registry = new MetricRegistry({});
     const summary = registry.summary("task_seconds", "Tasks.");
     for (let i = 1; i <= 100; i++) summary.observe(i / 100);
 
@@ -42,7 +42,7 @@ describe("metrics", () => {
   });
 
   test("forget a removed series and start it at zero again", async () => {
-    const registry = new Registry({});
+    const registry = new MetricRegistry({});
     const family = registry.counter("starts_total", "Starts.", ["partition"]);
     family.with("1").add();
 
@@ -55,7 +55,7 @@ describe("metrics", () => {
   });
 
   test("put series beyond the limit into one series", async () => {
-    const registry = new Registry({});
+    const registry = new MetricRegistry({});
     const family = registry.counter("calls_total", "Calls.", ["service"]);
 
     for (let i = 0; i < 2_010; i++) family.with(`service-${i}`).add();
@@ -64,7 +64,7 @@ describe("metrics", () => {
   });
 
   test("are read when they are printed if they were added as observed", async () => {
-    const registry = new Registry({});
+    const registry = new MetricRegistry({});
     let reads = 0;
     const samples = () => [{ suffix: "", labels: {}, value: ++reads }];
     registry.observe({ name: "process_reads", help: "R.", type: "gauge", labels: [], samples });
@@ -75,7 +75,7 @@ describe("metrics", () => {
   });
 
   test("of connection pools print their maximum as 1 and as 1.0", async () => {
-    const registry = new Registry({});
+    const registry = new MetricRegistry({});
     registry.poolSummary("wait_seconds", "Wait.").observe(3);
 
     const lines = (await registry.render(0)).split("\n");
@@ -85,7 +85,7 @@ describe("metrics", () => {
   });
 
   test("are left out while a family has no value to read", async () => {
-    const registry = new Registry({});
+    const registry = new MetricRegistry({});
     const lag = registry.read("gauge", "lag", "Lag.", ["quantile"]);
 
     const before = await registry.render(0);
@@ -96,14 +96,14 @@ describe("metrics", () => {
   });
 
   test("have labels with any character, escaped as the format asks", async () => {
-    const registry = new Registry({});
+    const registry = new MetricRegistry({});
     registry.counter("calls_total", "Calls.", ["key"]).with('a"b\\c\nd').add();
 
     expect(await registry.render(0)).toContain('restate_calls_total{key="a\\"b\\\\c\\nd"} 1\n');
   });
 
   test("are engine families alone, without global labels, where metrics are switched off", async () => {
-    const registry = new Registry(GLOBAL);
+    const registry = new MetricRegistry(GLOBAL);
     registry.counter("calls_total", "Calls.").add();
     registry.read("gauge", "rocksdb_keys", "Keys.").fromValue(() => 3);
 
@@ -116,7 +116,7 @@ describe("metrics", () => {
 
 describe("a histogram", () => {
   test("counts what was observed up to each bound, since the start", async () => {
-    const registry = new Registry({});
+    const registry = new MetricRegistry({});
     const summary = registry.histogram("wait_seconds", "Wait.");
     for (const seconds of [0.01, 0.24, 0.3, 100]) summary.observe(seconds);
     await registry.render(60_000);

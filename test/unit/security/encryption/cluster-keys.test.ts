@@ -8,7 +8,7 @@ import { afterAll, expect, test, vi } from "vitest";
 import { NOOP_CONDITIONS } from "#base/conditions";
 import { decodeJson } from "#base/json-bytes";
 import type { Membership, NodeCalls } from "#cluster";
-import type { CopyReport } from "#platform/documents/document-copies";
+import type { DocumentCopyReport } from "#platform/documents/document-copies";
 import type { DocumentStore, StoredDocument } from "#platform/documents/versioned-document";
 import { ClusterKeys } from "#security/encryption/cluster-keys";
 import type { KeyBook } from "#security/encryption/key-book";
@@ -35,7 +35,7 @@ class Nodes {
   readonly errors: Error[] = [];
   readonly reported: string[] = [];
   format = 4;
-  copies: CopyReport = { pending: [], notReached: [] };
+  copies: DocumentCopyReport = { pending: [], notReached: [] };
   readonly #handlers = new Map<number, Handler>();
   readonly #members = new Set<number>();
   #later: (() => void)[] = [];

@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
 import { hideSignedTokens } from "#core/model/index";
-import { FOLLOWED_DOCUMENTS, takesNewest } from "#platform/documents/document-table";
-import { SecretKeeper } from "#platform/documents/secret-keeper";
+import { FOLLOWED_DOCUMENTS, restoresNewestVersion } from "#platform/documents/document-table";
+import { SecretEncryptor } from "#platform/documents/secret-keeper";
 import type { DocumentStore } from "#platform/documents/versioned-document";
 import { Encryption } from "#security/encryption/encryption";
 import { createKeyBook, ringOf } from "#security/encryption/key-book";
@@ -20,7 +20,7 @@ const WRITER: Grant = { kind: "writer", scope: "acme", name: "chat/7", writer: "
 
 async function open(
   documents: DocumentStore = new MemoryDocuments(),
-  secrets = new SecretKeeper(),
+  secrets = new SecretEncryptor(),
 ) {
   const time = { nowMs: 0 };
   const clock = { nowMs: () => time.nowMs, monotonicMs: () => time.nowMs };
@@ -131,7 +131,7 @@ test("a cluster that begins to encrypt encrypts both keys, and its tokens stay",
   const token = (await open(documents)).sign(READ);
   const { shared, steps } = JSON.parse(await stored()).keys;
   const { secrets: cipher } = new Encryption(ringOf(createKeyBook("master", 0)), true);
-  const secrets = new SecretKeeper({ cipher: () => cipher, format: () => 5 });
+  const secrets = new SecretEncryptor({ cipher: () => cipher, format: () => 5 });
   const node = await open(documents, secrets);
 
   await secrets.renew();
@@ -144,7 +144,7 @@ test("a cluster that begins to encrypt encrypts both keys, and its tokens stay",
 });
 
 test("backups follow the keys, and a restore takes the newest", () => {
-  expect([FOLLOWED_DOCUMENTS.includes(NAME), takesNewest(NAME)]).toEqual([true, true]);
+  expect([FOLLOWED_DOCUMENTS.includes(NAME), restoresNewestVersion(NAME)]).toEqual([true, true]);
 });
 
 test("tokens are hidden in a text, also in part or with escaped punctuation", async () => {

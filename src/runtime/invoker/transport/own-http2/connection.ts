@@ -39,7 +39,11 @@ import {
   UINT31_MAX,
 } from "#platform/http2/protocol";
 import { ReceiveWindow } from "#platform/http2/receive-window";
-import { type ByteSocket, SocketWriter, type WriterOwner } from "#platform/http2/socket-writer";
+import {
+  type ByteSocket,
+  SocketWriter,
+  type SocketWriterOwner,
+} from "#platform/http2/socket-writer";
 import { WaitingSenders } from "#platform/http2/waiting-senders";
 import { describeCause, TransportError, type TransportErrorCode } from "../transport.ts";
 import type { TransportOptions } from "../transport-options.ts";
@@ -75,7 +79,7 @@ export type OpenSocket = (hooks: {
 
 type ConnectionState = "connecting" | "ready" | "draining" | "closed";
 
-export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
+export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterOwner {
   /** Bytes that the peer's connection window allows us to send, over all streams. */
   sendWindow = DEFAULT_WINDOW_BYTES;
 
@@ -249,7 +253,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, WriterOwner {
 
   /** Body bytes that may be written now, over all streams. */
   sendRoomBytes(): number {
-    return Math.min(this.sendWindow, this.#writer.roomBytes);
+    return Math.min(this.sendWindow, this.#writer.capacityBytes);
   }
 
   /** Writes one DATA frame. The caller must stay within `sendRoomBytes` and its own window. */

@@ -13,7 +13,7 @@
  */
 
 import type { ReceivedData } from "#platform/http2/frame-receiver";
-import type { FramePlace } from "#platform/http2/output-buffer";
+import type { FramePosition } from "#platform/http2/output-buffer";
 import { FRAME_PAYLOAD_BYTES_MAX, HTTP2_ERROR, http2ErrorName } from "#platform/http2/protocol";
 import { grownWindow } from "#platform/http2/receive-window";
 import {
@@ -56,7 +56,7 @@ export class Http2Stream implements RequestStream {
    * Position of the latest HEADERS or DATA frame in the output, so that END_STREAM can be set on
    * it.
    */
-  readonly lastFrame: FramePlace = { block: undefined, offset: 0, epoch: -1 };
+  readonly lastFrame: FramePosition = { block: undefined, offset: 0, epoch: -1 };
 
   readonly #handlers: StreamHandlers;
   readonly #queue: StreamQueue;
