@@ -7,7 +7,7 @@ import { deriveInvocationId, eventTargetOf } from "#core/model/index";
 import { describeChange } from "#runtime/releases/describe-release";
 import { type Release, type ReleaseChange, releaseNameOf } from "#runtime/schema/release";
 import { decisionText } from "#security/audit/entry";
-import { printFacts } from "#security/audit/facts";
+import { printAuditFields } from "#security/audit/facts";
 import type { NodeParts } from "./feature.ts";
 import type { NodeAudit } from "./features/audit.ts";
 import type { NodeEventFeature } from "./features/events.ts";
@@ -45,7 +45,7 @@ async function record(
   { state, percent, reason, figures, atMs }: ReleaseChange,
   run: string,
 ): Promise<void> {
-  const facts = printFacts({
+  const facts = printAuditFields({
     target: [deploymentId],
     percent,
     reason,

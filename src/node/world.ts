@@ -15,7 +15,7 @@ import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { createTransport, Suspects } from "#runtime/invoker/index";
 import type { Authorizer } from "#security/auth/authorizer";
-import type { NewNode } from "#security/ca/authority";
+import type { NodeJoinRequest } from "#security/ca/authority";
 import type { createProcessReader } from "./health/process-conditions.ts";
 import type { NodeOptions } from "./options.ts";
 import type { NodeEndpointOptions } from "./ports/node-endpoint.ts";
@@ -66,7 +66,7 @@ export interface NodePortsOptions {
    * Issues a certificate to a new node. Resolves with undefined if this node issues no
    * certificates.
    */
-  admit(node: NewNode, connection: ConnectionInfo): Promise<string | undefined>;
+  admit(node: NodeJoinRequest, connection: ConnectionInfo): Promise<string | undefined>;
   /** Called when the node port refuses a client's request for a page. */
   readonly onRefused: ToolCallAuditor["refused"];
   /**

@@ -18,7 +18,7 @@ import type {
 import type { RuleRegistry, SchemaRegistry, ServiceRevision } from "#runtime/schema/index";
 import type { Audit } from "#security/audit/no-audit";
 import type { Identity } from "#security/auth/identity";
-import type { View } from "#security/permissions/view";
+import type { ClientView } from "#security/permissions/view";
 import type { Board } from "./board/board.ts";
 import type { OperationDirectory } from "./bulk/operation-directory.ts";
 import type { Discover, Post } from "./discovery.ts";
@@ -74,7 +74,7 @@ export interface Asker {
   /** Identifies the client, so that query slots are shared evenly between clients. */
   readonly client?: string;
   /** Restricts the data that the result may show. Without it, the result may show everything. */
-  readonly view?: View;
+  readonly view?: ClientView;
   /** Cancels the query when the client disconnects. */
   readonly signal?: AbortSignal | undefined;
 }

@@ -254,7 +254,7 @@ class AdminServer {
     if (match.kind !== "route") return;
     const { operation } = match.route;
     const credentials = { headers, connection };
-    this.#authorizer.tellRefusal({
+    this.#authorizer.reportRefusal({
       operation,
       credentials,
       identity: undefined,

@@ -9,8 +9,12 @@ import {
 } from "#runtime/partition/index";
 import { limitSnapshot, type SchemaRegistry } from "#runtime/schema/index";
 import type { Identity } from "#security/auth/identity";
-import { isWithin, mayConcern, type TokenRestrictions } from "#security/permissions/limits";
-import { type View, viewOf } from "#security/permissions/view";
+import {
+  isWithinRestrictions,
+  mayAllowService,
+  type TokenRestrictions,
+} from "#security/permissions/limits";
+import { type ClientView, viewOf } from "#security/permissions/view";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices, AllServices, QueryRunner } from "./admin-services.ts";
 import { CauseTrends } from "./views/cause-trends.ts";
@@ -34,7 +38,7 @@ export function servicesFor(services: AllServices, identity: Identity): AllServi
   const partitions = limitClient(services.partitions, limits);
   const name = JSON.stringify(limits);
   const limitedRegistry: Pick<SchemaRegistry, "view"> = {
-    view: () => limitSnapshot(registry.view(), (service) => mayConcern(limits, service)),
+    view: () => limitSnapshot(registry.view(), (service) => mayAllowService(limits, service)),
   };
   return {
     ...services,
@@ -54,17 +58,17 @@ export function servicesFor(services: AllServices, identity: Identity): AllServi
     },
     async *schedules(filter) {
       for await (const page of schedules(filter)) {
-        yield page.filter(({ definition }) => isWithin(limits, definition.call));
+        yield page.filter(({ definition }) => isWithinRestrictions(limits, definition.call));
       }
     },
     async sendCall(call) {
-      if (!isWithin(limits, call)) throw outsideLimits(limits);
+      if (!isWithinRestrictions(limits, call)) throw outsideLimits(limits);
       return sendCall(call);
     },
   };
 }
 
-function limitQueries(runner: QueryRunner, client: string, view: View): QueryRunner {
+function limitQueries(runner: QueryRunner, client: string, view: ClientView): QueryRunner {
   const { limits } = view;
   return {
     query: (sql, format, { signal }) => runner.query(sql, format, { client, view, signal }),
@@ -152,7 +156,7 @@ function limitInspection(
         }
         case "console.object":
         case "console.state-value":
-          if (!isWithin(limits, { service, key, scope: scope ?? undefined })) {
+          if (!isWithinRestrictions(limits, { service, key, scope: scope ?? undefined })) {
             throw outsideLimits(limits);
           }
           return inspection.inspect(asked);

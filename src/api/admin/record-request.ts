@@ -2,9 +2,9 @@ import { isPublicOperation } from "#base/operation";
 import type { Random } from "#base/random";
 import type { HttpRequest } from "#platform/listener/http-server";
 import type { AuditEnd } from "#security/audit/audit-log";
-import { printFacts } from "#security/audit/facts";
+import { printAuditFields } from "#security/audit/facts";
 import { NO_AUDIT } from "#security/audit/no-audit";
-import type { Credentials, Identity } from "#security/auth/identity";
+import type { Identity, RequestCredentials } from "#security/auth/identity";
 import type { AllServices } from "./admin-services.ts";
 import { toAdminError } from "./error-mapping.ts";
 import { servicesFor } from "./limit-services.ts";
@@ -44,7 +44,7 @@ export async function answerRecorded(
     operation,
     // Public operations are not authenticated, so they have no identity.
     identity: isPublicOperation(operation) ? undefined : identity,
-    ...printFacts({ ...details, target: [credentials.target, ...target] }),
+    ...printAuditFields({ ...details, target: [credentials.target, ...target] }),
     isDryRun: isDryRun(route, request),
     address: connection.remoteAddress,
     requestId,
@@ -59,12 +59,12 @@ export async function answerRecorded(
 interface Admitted {
   readonly route: Route;
   readonly identity: Identity;
-  readonly credentials: Credentials;
+  readonly credentials: RequestCredentials;
 }
 
 function endOf({ operation }: Route, { headers, recorded = {} }: RouteReply): AuditEnd {
   const { facts = {}, ...end } = recorded;
   // The `location` header ends with the id of the resource that the request has created.
   const created = operation.access === "change" && headers?.["location"]?.split("/").at(-1);
-  return { ...end, ...printFacts({ target: [created || undefined], ...facts }) };
+  return { ...end, ...printAuditFields({ target: [created || undefined], ...facts }) };
 }

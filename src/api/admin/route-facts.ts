@@ -3,14 +3,14 @@
 import { SECRET_MASK } from "#base/secret";
 import { type FilterTerm, parseFilter, printWord } from "#core/filter-words/index";
 import { readDeploymentAddress, readFunctionArn } from "#runtime/schema/index";
-import { type AuditFacts, withoutCredentials } from "#security/audit/facts";
+import { type AuditFields, urlOriginOf } from "#security/audit/facts";
 import type { ConnectionFields } from "./deployment-request.ts";
 
 /**
  * Returns the audit details of a deployment's connection: the address that will receive requests
  * and journals, and only the names of the headers.
  */
-export function connectionFacts(fields: ConnectionFields): AuditFacts {
+export function connectionFacts(fields: ConnectionFields): AuditFields {
   const { uri, arn } = fields;
   // Parse the address as the request does, so that the audit entry names the real destination
   // however it is spelled.
@@ -31,13 +31,13 @@ export function placeOf(uri: string | undefined): string | undefined {
  * Returns the audit details of a Kafka configuration: the brokers that receive events and changes,
  * the token endpoint that receives credentials, and only the names of the properties.
  */
-export function kafkaFacts(properties: Readonly<Record<string, string>>): AuditFacts {
+export function kafkaFacts(properties: Readonly<Record<string, string>>): AuditFields {
   const brokers = ["bootstrap.servers", "metadata.broker.list"].flatMap(
     (name) => properties[name]?.split(",") ?? [],
   );
   return {
     to: brokers.map((broker) => broker.slice(broker.lastIndexOf("@") + 1).trim()),
-    token_endpoint: withoutCredentials(properties["sasl.oauthbearer.token.endpoint.url"]),
+    token_endpoint: urlOriginOf(properties["sasl.oauthbearer.token.endpoint.url"]),
     properties: Object.keys(properties),
   };
 }

@@ -2,8 +2,8 @@ import type { z } from "zod";
 import type { Access, Operation, OperationSubject } from "#base/operation";
 import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { AuditEnd } from "#security/audit/audit-log";
-import type { AuditFacts } from "#security/audit/facts";
-import type { Credentials, Proven } from "#security/auth/identity";
+import type { AuditFields } from "#security/audit/facts";
+import type { RequestCredentials, VerifiedIdentity } from "#security/auth/identity";
 import type { AdminServices, AllServices } from "./admin-services.ts";
 import type { BodySize } from "./body-size.ts";
 
@@ -28,8 +28,8 @@ export interface RouteRequest<Query, Body> {
   readonly ifNoneMatch: string | undefined;
   readonly userAgent: string | undefined;
   /** The headers that identify the client. The authorizer has checked them already. */
-  readonly credentials: Credentials["headers"];
-  readonly identity: Proven;
+  readonly credentials: RequestCredentials["headers"];
+  readonly identity: VerifiedIdentity;
   /** The port of the connection, and the client's address. */
   readonly connection: ConnectionInfo;
   /** Aborted when the client disconnects before the response has begun. */
@@ -51,7 +51,7 @@ export interface RouteReply {
    * Audit details that only the handler has, such as the identity that signed in, or the reason why
    * a sign-in failed.
    */
-  readonly recorded?: Pick<AuditEnd, "identity" | "error"> & { readonly facts?: AuditFacts };
+  readonly recorded?: Pick<AuditEnd, "identity" | "error"> & { readonly facts?: AuditFields };
 }
 
 /**
@@ -67,7 +67,7 @@ export interface RouteReply {
  */
 type Records<Needs extends Access, Request, Services> = Needs extends "read"
   ? "nothing" | "identity"
-  : "path" | ((request: Request, services: Services) => AuditFacts | Promise<AuditFacts>);
+  : "path" | ((request: Request, services: Services) => AuditFields | Promise<AuditFields>);
 
 type SizeFor<Needs extends Access> = Needs extends "change" ? BodySize : "small" | "text";
 

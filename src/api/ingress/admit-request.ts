@@ -8,7 +8,7 @@ import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError } from "#runtime/submit/ingress-error";
 import type { AuditEnd } from "#security/audit/audit-log";
 import type { Authorizer } from "#security/auth/authorizer";
-import type { Credentials, Identity } from "#security/auth/identity";
+import type { Identity, RequestCredentials } from "#security/auth/identity";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import type { RouteAnswer, RouteEnvironment, RouteResponse } from "./http/environment.ts";
 import type { IngressRequest } from "./http/ingress-request.ts";
@@ -43,7 +43,7 @@ export function admitRequest(
       watch: (answers) => watch(authorizer.watch(answers, operation, credentials)),
     };
     const allowed = within(identity, environment, () => {
-      authorizer.tellRefusal({ operation, credentials, identity, code: "ROLE_INSUFFICIENT" });
+      authorizer.reportRefusal({ operation, credentials, identity, code: "ROLE_INSUFFICIENT" });
     });
     const { audit } = environment;
     // The change feed writes its own audit entries.
@@ -71,7 +71,7 @@ function hasDialInSecret(exchange: ServerExchange, { dialIns }: RouteEnvironment
 export function credentialsOf(
   { headers, connection }: ServerExchange,
   operation: Operation,
-): Credentials {
+): RequestCredentials {
   const authorization = findHeader(headers, "authorization");
   if (authorization !== undefined || operation !== INGRESS_OPERATIONS.serve) {
     return { headers: { authorization }, connection };
@@ -83,7 +83,7 @@ export function credentialsOf(
 function admit(
   authorizer: Authorizer,
   operation: Operation,
-  credentials: Credentials,
+  credentials: RequestCredentials,
 ): Identity | Promise<Identity> {
   try {
     return authorizer.admit(operation, credentials);

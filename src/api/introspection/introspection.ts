@@ -8,7 +8,7 @@ import type { InvocationFeed, PartitionScanner } from "#runtime/partition/index"
 import { bytesOf, type LostWaits } from "#runtime/partition/lost-waits/lost-waits";
 import type { RuleBook, SchemaSnapshot } from "#runtime/schema/index";
 import type { KeySecrets } from "#security/encryption/index";
-import { type View, WHOLE_VIEW } from "#security/permissions/view";
+import { type ClientView, WHOLE_VIEW } from "#security/permissions/view";
 import { limitSources } from "./limit-sources.ts";
 import { budgetOf } from "./process/memory-budget.ts";
 import { Places } from "./process/places.ts";
@@ -156,7 +156,7 @@ export interface Asker {
    */
   readonly client?: string;
   /** The data that the result may show. The default is everything. */
-  readonly view?: View;
+  readonly view?: ClientView;
   /** Ends the request when the client has gone. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -207,7 +207,7 @@ export function createIntrospection(options: IntrospectionOptions): Introspectio
 
 /** The data that a statement may show, and the sources from which it reads that data. */
 interface Shown {
-  readonly view: View;
+  readonly view: ClientView;
   readonly sources: TableSources;
 }
 

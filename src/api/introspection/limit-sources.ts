@@ -8,13 +8,13 @@ import { findSharedLimits } from "#runtime/calls/shared-limits";
 import type { PartitionScanner, ScanFilter, ScheduleFilter } from "#runtime/partition/index";
 import { limitSnapshot, type RuleBook } from "#runtime/schema/index";
 import {
-  type Belongings,
-  isWithin,
-  mayConcern,
+  isWithinRestrictions,
+  mayAllowService,
+  type RestrictedTarget,
   scopesWithin,
   type TokenRestrictions,
 } from "#security/permissions/limits";
-import { type IsShared, seesLimit, seesRule } from "#security/permissions/rule-limits";
+import { type IsSharedLimit, seesLimit, seesRule } from "#security/permissions/rule-limits";
 import { seesStream } from "#security/permissions/stream-limits";
 import type { TableSources } from "./table.ts";
 
@@ -29,12 +29,12 @@ export function limitSources(
   const shared = () => findSharedLimits(sources.schema());
   return {
     scanner: limitScanner(inScopes(sources.scanner, scopesWithin(limits)), limits, shared),
-    schema: () => limitSnapshot(sources.schema(), (name) => mayConcern(limits, name)),
+    schema: () => limitSnapshot(sources.schema(), (name) => mayAllowService(limits, name)),
     rules: () => limitRules(sources.rules(), limits, shared()),
   };
 }
 
-function limitRules(book: RuleBook, limits: TokenRestrictions, isShared: IsShared): RuleBook {
+function limitRules(book: RuleBook, limits: TokenRestrictions, isShared: IsSharedLimit): RuleBook {
   const rules = book.rules.filter(({ pattern }) => seesRule(limits, pattern, isShared));
   return { ...book, rules: rules.map((rule) => ({ ...rule, written: undefined })) };
 }
@@ -70,9 +70,10 @@ function inScopes(scanner: PartitionScanner, scopes?: readonly string[]): Partit
 function limitScanner(
   scanner: PartitionScanner,
   limits: TokenRestrictions,
-  shared: () => IsShared,
+  shared: () => IsSharedLimit,
 ): PartitionScanner {
-  const within = (belongings: Belongings): boolean => isWithin(limits, belongings);
+  const within = (belongings: RestrictedTarget): boolean =>
+    isWithinRestrictions(limits, belongings);
   const ownsState = ({ service, scope, serviceKey: key }: StateOwner) =>
     within({ service, scope, key });
   // These rows lack the service, key or scope that restrictions need, so their invocation decides.
@@ -147,10 +148,13 @@ async function* ofInvocations<Row>(
 /** Looks up and caches which invocations a restricted token may see. */
 class Known {
   readonly #scanner: PartitionScanner;
-  readonly #isWithin: (belongings: Belongings) => boolean;
+  readonly #isWithin: (belongings: RestrictedTarget) => boolean;
   #known = new Map<InvocationId, boolean>();
 
-  constructor(scanner: PartitionScanner, isWithinLimits: (belongings: Belongings) => boolean) {
+  constructor(
+    scanner: PartitionScanner,
+    isWithinLimits: (belongings: RestrictedTarget) => boolean,
+  ) {
     this.#scanner = scanner;
     this.#isWithin = isWithinLimits;
   }

@@ -3,7 +3,7 @@ import { urlPath } from "#base/url-path";
 import type { CreatedToken, TokenLimits, TokenList, TokenReply } from "#core/api-types/access";
 import { RESTRICTION_KINDS, ROLE_NAMES, type Role } from "#core/model/role-names";
 import { describeRights } from "#security/permissions/grants";
-import { describeLimits } from "#security/permissions/limits";
+import { describeRestrictions } from "#security/permissions/limits";
 import { parseRate, RATE_FORM } from "#security/permissions/rate";
 import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
 import { authorityCommands } from "./authority.ts";
@@ -129,7 +129,7 @@ function checkRate(text: string): string {
 
 function limitsText(limits: TokenLimits = {}): string {
   const rate = limits.rate === undefined ? "" : `rate ${limits.rate}`;
-  return [describeLimits(limits), rate].filter((text) => text !== "").join(", ");
+  return [describeRestrictions(limits), rate].filter((text) => text !== "").join(", ");
 }
 
 async function create(run: Run, body: object, more: object = {}): Promise<0> {

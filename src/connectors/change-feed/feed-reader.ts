@@ -5,7 +5,7 @@ import type { Scheduler } from "#base/clock";
 import type { Counter } from "#base/metric";
 import { findErrorDefinition } from "#core/errors/index";
 import { type ChangePosition, type ChangeRow, endOfChanges } from "#core/state-machine/index";
-import { isWithin, type TokenRestrictions } from "#security/permissions/limits";
+import { isWithinRestrictions, type TokenRestrictions } from "#security/permissions/limits";
 import { parseCursor, printCursor } from "./cursor.ts";
 import type { FeedEvent } from "./feed-event.ts";
 import { type FeedPartitions, otherFeed, WAIT_MS } from "./feed-partitions.ts";
@@ -129,7 +129,7 @@ export class FeedReader {
     for (const row of rows) {
       const event = partitions.open(id, row);
       this.#positions[index] = { number: row.number, mark: row.mark };
-      if (event === undefined || !isWithin(limits, event)) continue;
+      if (event === undefined || !isWithinRestrictions(limits, event)) continue;
       if (services !== undefined && !services.includes(event.service)) continue;
       delivered.add();
       yield event;

@@ -5,7 +5,7 @@ import { allows } from "#core/records/formats";
 import type { AuditBatch } from "#core/state-machine/index";
 import { type AuditStore, openAuditStore } from "#runtime/partition/index";
 import { AuditLog } from "#security/audit/audit-log";
-import { type Restore, restoreText } from "#security/audit/entry";
+import { type AuditedRestore, restoreText } from "#security/audit/entry";
 import { toolWitness } from "#security/audit/tool-witness";
 import { createFindHolder } from "#security/tls/tool-roles";
 import type { NodeParts } from "../feature.ts";
@@ -75,19 +75,19 @@ async function recordRestore(
  * Reads how this cluster was restored. A restore writes these documents before the partition table,
  * and no backup contains them.
  */
-async function readRestore(metadata: Cluster["metadata"]): Promise<Restore | undefined> {
+async function readRestore(metadata: Cluster["metadata"]): Promise<AuditedRestore | undefined> {
   const cluster = await seedOriginOf(metadata);
   const backup = await readRestoredBackup(metadata);
   if (backup !== undefined) {
     const { name, location: place, time: moment } = backup;
-    return { source: `backup ${name}`, place, moment, cluster };
+    return { source: `backup ${name}`, location: place, moment, cluster };
   }
   const document = await metadata.get(REPORT_DOCUMENT);
   const report = document && decodeReport(document.contents);
   if (report === undefined && cluster === undefined) return undefined;
   return {
     source: "snapshots",
-    place: report?.location,
+    location: report?.location,
     moment: report?.newest.createdAt,
     cluster,
   };

@@ -5,10 +5,10 @@ import type { Cluster } from "#cluster";
 import { AccessFolder } from "#security/ca/access-folder";
 import { watchAuthority } from "#security/ca/authority-watch";
 import { CertificateService } from "#security/ca/certificate-service";
-import { isFirst, openAuthorityRenewal } from "#security/ca/cluster-renewal";
+import { isFirstOnMachine, openAuthorityRenewal } from "#security/ca/cluster-renewal";
 import { watchAuthorityKey } from "#security/ca/key-watch";
 import { ownHosts } from "#security/ca/own-hosts";
-import { Renewal } from "#security/ca/renewal";
+import { CertificateRenewer } from "#security/ca/renewal";
 import { RevocationRegistry } from "#security/ca/revocation-registry";
 import type { NodeParts } from "../feature.ts";
 import type { NodeOptions } from "../options.ts";
@@ -88,7 +88,7 @@ async function watchCertificates(parts: NodeParts): Promise<() => void> {
   const { tls, node } = configuration;
   const folder = new AccessFolder(tls.accessFolder);
   // Nodes of one machine share a certificate, which the first of them renews.
-  const isOwner = tls.certFile === folder.pathOf("certificate") && isFirst(node);
+  const isOwner = tls.certFile === folder.pathOf("certificate") && isFirstOnMachine(node);
   const { clock, scheduler } = world;
   const renew = (certificate: string) => askAuthority(cluster, { certificate });
   const reload = () => {
@@ -106,7 +106,7 @@ async function watchCertificates(parts: NodeParts): Promise<() => void> {
     intervalMs: tls.refreshIntervalMs,
     catchUp: () => authorityRenewal.catchUp(),
   });
-  const renewal = new Renewal({ folder, clock, scheduler, logger, renew });
+  const renewal = new CertificateRenewer({ folder, clock, scheduler, logger, renew });
   const stopWatching = watchAuthorityKey({
     scheduler,
     conditions,

@@ -1,13 +1,13 @@
 import { fitsPattern } from "#base/fits-pattern";
 import { globOf, type SchemaView } from "#runtime/schema/index";
-import type { IsShared } from "#security/permissions/rule-limits";
+import type { IsSharedLimit } from "#security/permissions/rule-limits";
 
 /**
  * Returns a test for whether a limit in some handler's metadata can begin with a given name. A
  * limit that begins with `{scope}` is left out, since only the calls of that scope count against
  * it.
  */
-export function findSharedLimits(schema: SchemaView): IsShared {
+export function findSharedLimits(schema: SchemaView): IsSharedLimit {
   const patterns = new Set<string>();
   for (const service of schema.serviceNames()) {
     for (const handler of schema.handlerNames(service)) {

@@ -1,9 +1,9 @@
 import { ServerError } from "#core/errors/index";
 import {
-  type Belongings,
   describeRefusal,
-  isWithin,
+  isWithinRestrictions,
   keysWithin,
+  type RestrictedTarget,
   type TokenRestrictions,
 } from "#security/permissions/limits";
 import type { PartitionClient, PartitionReply, PartitionRequest } from "./client.ts";
@@ -20,8 +20,8 @@ export function limitClient(
   limits: TokenRestrictions,
   onOutside: () => void = () => undefined,
 ): PartitionClient {
-  const check = (belongings: Belongings): void => {
-    if (isWithin(limits, belongings)) return;
+  const check = (belongings: RestrictedTarget): void => {
+    if (isWithinRestrictions(limits, belongings)) return;
     onOutside();
     throw outsideLimits(limits);
   };
@@ -66,7 +66,7 @@ export function outsideLimits(limits: TokenRestrictions): ServerError {
 function belongingsOf(
   request: PartitionRequest,
   limits: TokenRestrictions,
-): Belongings | undefined {
+): RestrictedTarget | undefined {
   const owner = kindOf(request).owner(request);
   if (owner === "cluster") throw outsideLimits(limits);
   return "service" in owner ? owner : undefined;

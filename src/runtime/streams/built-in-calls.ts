@@ -5,7 +5,7 @@ import { type BuiltInRequest, LINKS_SERVICE, type StreamBounds } from "#core/mod
 import { allows } from "#core/records/formats";
 import type { CallRequest } from "#core/service-protocol/index";
 import type { BuiltInCalls } from "#runtime/invoker/index";
-import type { Grant } from "#security/signing/grant";
+import type { SignedGrant } from "#security/signing/grant";
 import type { SigningKeys } from "#security/signing/signing-keys";
 import { findEarlyNameProblem } from "./early-names.ts";
 import { readStreamCall } from "./handler-calls.ts";
@@ -29,7 +29,7 @@ export function builtInCalls(options: BuiltInCallsOptions): BuiltInCalls {
   const answerLink = (
     request: CallRequest,
     { isSend, caller }: Parameters<BuiltInCalls>[1],
-    sign: (grant: Grant) => string,
+    sign: (grant: SignedGrant) => string,
   ): BuiltInRequest | string => {
     const context = { nowMs: clock.nowMs(), isWorkflow, scopeRuleOf, caller };
     const grant = readLinkCall(request, isSend, context);
@@ -47,7 +47,7 @@ export function builtInCalls(options: BuiltInCallsOptions): BuiltInCalls {
       return { problem: `${service} takes no limit key and no idempotency key` };
     }
     let lacksKeys = false;
-    const sign = (grant: Grant): string => {
+    const sign = (grant: SignedGrant): string => {
       const token = options.signingKeys()?.sign(grant);
       lacksKeys = token === undefined;
       return token ?? "";

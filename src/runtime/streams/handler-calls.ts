@@ -14,7 +14,7 @@ import {
 } from "#core/model/index";
 import type { CallRequest } from "#core/service-protocol/index";
 import { streamOfCall } from "#runtime/calls/inherited-scope";
-import type { Grant } from "#security/signing/grant";
+import type { SignedGrant } from "#security/signing/grant";
 import { type Members, readDuration, readGrantMs, readMembers } from "./parameters.ts";
 
 export interface HandlerCallContext {
@@ -24,7 +24,7 @@ export interface HandlerCallContext {
   /** A fresh id, which names this call. */
   readonly calleeId: InvocationId;
   readonly caller: CallingHandler | undefined;
-  sign(grant: Grant): string;
+  sign(grant: SignedGrant): string;
 }
 
 /**

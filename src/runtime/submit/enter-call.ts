@@ -19,7 +19,11 @@ import type {
   PartitionRequest,
 } from "#runtime/partition/index";
 import { describeMissingScope } from "#runtime/schema/scope-rule";
-import { describeRefusal, isWithin, type TokenRestrictions } from "#security/permissions/limits";
+import {
+  describeRefusal,
+  isWithinRestrictions,
+  type TokenRestrictions,
+} from "#security/permissions/limits";
 import { accept, acceptCall, refusalOfLimit } from "./flow-refusal.ts";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 import { validateInput } from "./input-rules.ts";
@@ -110,7 +114,7 @@ export function admitCall(
     );
   }
   const target = accept(resolveTarget(entry, { key, scope }, features));
-  if (limits !== undefined && !isWithin(limits, target)) {
+  if (limits !== undefined && !isWithinRestrictions(limits, target)) {
     onOutside?.();
     throw new IngressError("ROLE_INSUFFICIENT", describeRefusal(limits));
   }

@@ -1,11 +1,11 @@
 import type { ScheduledCall } from "#base/clock";
 import { findErrorDefinition } from "#core/errors/index";
-import type { Refusal } from "#security/auth/authorizer";
+import type { AccessRefusal } from "#security/auth/authorizer";
 import { AuditQueue, type AuditQueueOptions } from "./audit-queue.ts";
 import { type AuditEvent, type AuditOutcome, eventText, outcomeText } from "./entry.ts";
-import { type PrintedFacts, TEXT_LENGTH_MAX } from "./facts.ts";
+import { type PrintedAuditFields, TEXT_LENGTH_MAX } from "./facts.ts";
 import { RefusalBudget } from "./refusal-budget.ts";
-import { Repeats } from "./repeats.ts";
+import { RepeatCoalescer } from "./repeats.ts";
 
 export interface AuditLogOptions extends AuditQueueOptions {
   /** While this returns false, nothing is recorded and requests do not wait for the log. */
@@ -18,7 +18,7 @@ export interface AuditLogOptions extends AuditQueueOptions {
 }
 
 /** The information about a request that is available when it has ended. */
-export interface AuditEnd extends PrintedFacts {
+export interface AuditEnd extends PrintedAuditFields {
   /**
    * The identity that signed in or out. If it is set, the request gets an entry even though anyone
    * may send it.
@@ -36,7 +36,7 @@ const REFUSED: ReadonlySet<number | undefined> = new Set([401, 403]);
 const REFUSALS_MS = 1_000;
 /** Identical reads are counted together for this long, since pages and programs poll. */
 const READS_MS = 60_000;
-const CARE_MS = 60 * 60_000;
+const MAINTENANCE_MS = 60 * 60_000;
 /**
  * A call gets its entry after this long at the latest, since calls may wait for days and the
  * partition keeps a list of all unfinished changes.
@@ -51,30 +51,30 @@ const CALL_MS_MAX = 60_000;
 export class AuditLog {
   readonly #options: AuditLogOptions;
   readonly #queue: AuditQueue;
-  readonly #reads: Repeats<Ended>;
-  readonly #refusals: Repeats<Ended>;
+  readonly #reads: RepeatCoalescer<Ended>;
+  readonly #refusals: RepeatCoalescer<Ended>;
   /** Counts the refusals that exceed the budget, by port. */
-  readonly #others: Repeats<Ended>;
+  readonly #others: RepeatCoalescer<Ended>;
   readonly #budget: RefusalBudget;
   #begunCount = 0;
-  #care: ScheduledCall | undefined;
+  #maintenance: ScheduledCall | undefined;
 
   constructor(options: AuditLogOptions) {
     this.#options = options;
     this.#queue = new AuditQueue(options);
     this.#budget = new RefusalBudget(options.clock);
     const { scheduler } = options;
-    const tell = (ended: Ended, count: number) => this.#add({ ...ended, count });
-    this.#reads = new Repeats(scheduler, { windowMs: READS_MS, tell });
-    this.#others = new Repeats(scheduler, { windowMs: READS_MS, tell });
-    this.#refusals = new Repeats(scheduler, {
+    const report = (ended: Ended, count: number) => this.#add({ ...ended, count });
+    this.#reads = new RepeatCoalescer(scheduler, { windowMs: READS_MS, report });
+    this.#others = new RepeatCoalescer(scheduler, { windowMs: READS_MS, report });
+    this.#refusals = new RepeatCoalescer(scheduler, {
       windowMs: REFUSALS_MS,
-      tell: (refused, count) => this.#addRefusal(refused, count),
+      report: (refused, count) => this.#addRefusal(refused, count),
     });
     // An empty batch shows the partition that unfinished changes from this node's previous run will
     // never end.
     if (this.isOn) this.#queue.sendEmpty();
-    this.#careForLog();
+    this.#scheduleMaintenance();
   }
 
   get isOn(): boolean {
@@ -97,17 +97,17 @@ export class AuditLog {
     if (!this.isOn && !isChange) return work();
     const timeMs = this.#options.clock.nowMs();
     const begunId = isChange && this.isOn ? await this.#begin(event, timeMs) : undefined;
-    let isTold = false;
+    let isRecorded = false;
     const isCall = begunId !== undefined && event.operation.port === "ingress";
-    const telling = isCall
+    const timeout = isCall
       ? this.#options.scheduler.after(CALL_MS_MAX, () => {
-          isTold = true;
+          isRecorded = true;
           void this.#add({ ...event, timeMs, result: "unknown" }, begunId);
         })
       : undefined;
     const end = async (outcome: Parameters<typeof describe>[0]): Promise<void> => {
-      telling?.cancel();
-      if (!isTold) await this.#end({ ...event, timeMs }, describe(outcome), begunId);
+      timeout?.cancel();
+      if (!isRecorded) await this.#end({ ...event, timeMs }, describe(outcome), begunId);
     };
     let value: T;
     try {
@@ -121,7 +121,7 @@ export class AuditLog {
   }
 
   /** Records a request that the authorizer refused. The response does not wait for the entry. */
-  refuse({ operation, credentials, identity, code: error }: Refusal): void {
+  refuse({ operation, credentials, identity, code: error }: AccessRefusal): void {
     if (!this.isOn) return;
     const { connection, requestId } = credentials;
     const target = credentials.target?.slice(0, TEXT_LENGTH_MAX);
@@ -133,7 +133,7 @@ export class AuditLog {
 
   /** Flushes the remaining entries, with a timeout. */
   async close(): Promise<void> {
-    this.#care?.cancel();
+    this.#maintenance?.cancel();
     for (const repeats of [this.#refusals, this.#reads, this.#others]) repeats.flush();
     await this.#queue.close();
   }
@@ -187,11 +187,11 @@ export class AuditLog {
    * Schedules the hourly maintenance. Old entries are deleted when a batch arrives, so an idle log
    * needs an empty batch.
    */
-  #careForLog(): void {
+  #scheduleMaintenance(): void {
     const { scheduler, clock, retentionMs, needsCare } = this.#options;
-    this.#care = scheduler.after(CARE_MS, () => {
+    this.#maintenance = scheduler.after(MAINTENANCE_MS, () => {
       if (needsCare(clock.nowMs() - retentionMs)) this.#queue.sendEmpty();
-      this.#careForLog();
+      this.#scheduleMaintenance();
     });
   }
 }

@@ -30,7 +30,7 @@ const BATCH_ITEMS_MAX = 100;
  * The longest time that a response waits for its entry. It is bounded so that operators can repair
  * a broken cluster.
  */
-const PATIENCE_MS = 2_000;
+const WAIT_TIMEOUT_MS = 2_000;
 const RETRY_MS = 1_000;
 /**
  * The most entries that may wait for the partition. Further entries go only to the node's own log.
@@ -57,7 +57,7 @@ export class AuditQueue {
    */
   async add(item: Item): Promise<void> {
     if (this.#queue.length >= QUEUED_MAX || this.#isClosed) {
-      this.#tell("An entry is missing in the audit log", item);
+      this.#logLocally("An entry is missing in the audit log", item);
       return;
     }
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -66,7 +66,7 @@ export class AuditQueue {
     if (!this.#isBehind && (await this.#isSoon(promise))) return;
     this.#isBehind = true;
     this.#options.conditions.report("AUDIT_LATE");
-    this.#tell("An entry comes late into the audit log", item);
+    this.#logLocally("An entry comes late into the audit log", item);
   }
 
   /** Sends an empty batch, so that the partition does its per-batch maintenance. */
@@ -78,7 +78,8 @@ export class AuditQueue {
   async close(): Promise<void> {
     if (this.#sending !== undefined) await this.#isSoon(this.#sending);
     this.#isClosed = true;
-    for (const { item } of this.#queue) this.#tell("An entry may miss in the audit log", item);
+    for (const { item } of this.#queue)
+      this.#logLocally("An entry may miss in the audit log", item);
   }
 
   async #send({ isEmpty = false } = {}): Promise<void> {
@@ -117,10 +118,10 @@ export class AuditQueue {
 
   async #isSoon(event: Promise<void>): Promise<boolean> {
     const happened = event.then(() => true);
-    return (await withTimeout(this.#options.scheduler, PATIENCE_MS, happened)) ?? false;
+    return (await withTimeout(this.#options.scheduler, WAIT_TIMEOUT_MS, happened)) ?? false;
   }
 
-  #tell(message: string, item: Item): void {
+  #logLocally(message: string, item: Item): void {
     const { text } = "begun" in item ? item.begun : item.entry;
     this.#options.logger.warn(message, { entry: `{${text}}` });
   }

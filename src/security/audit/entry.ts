@@ -1,10 +1,10 @@
 import type { Operation } from "#base/operation";
 import { hideSignedTokens } from "#core/model/index";
 import type { Identity } from "#security/auth/identity";
-import { type PrintedFacts, TEXT_LENGTH_MAX } from "./facts.ts";
+import { type PrintedAuditFields, TEXT_LENGTH_MAX } from "./facts.ts";
 
 /** A request that the audit log records. */
-export interface AuditEvent extends PrintedFacts {
+export interface AuditEvent extends PrintedAuditFields {
   /** Undefined if the caller is not authenticated. */
   readonly identity: Pick<Identity, "name" | "proof" | "roles"> | undefined;
   readonly operation: Pick<Operation, "port" | "name" | "access">;
@@ -46,10 +46,10 @@ export function eventText(event: AuditEvent, timeMs: number, node: number): stri
 }
 
 /** The source of a cluster's restore. Restores by early versions recorded fewer of these fields. */
-export interface Restore {
+export interface AuditedRestore {
   /** The name of the source, such as `backup nightly`. */
   readonly source: string;
-  readonly place: string | undefined;
+  readonly location: string | undefined;
   /** The restored moment, in ISO 8601. No entry from the previous cluster is later. */
   readonly moment: string | undefined;
   /** The fingerprint of the previous cluster. */
@@ -60,8 +60,8 @@ export interface Restore {
  * Returns the JSON members of the entry for a restore. `target` sums up the restore, since lists
  * and SQL show that member.
  */
-export function restoreText(restore: Restore, timeMs: number, node: number): string {
-  const { source, place, moment, cluster } = restore;
+export function restoreText(restore: AuditedRestore, timeMs: number, node: number): string {
+  const { source, location, moment, cluster } = restore;
   const parts = [cluster && `of cluster ${cluster}`, moment && `as of ${moment}`];
   return membersOf({
     time: new Date(timeMs).toISOString(),
@@ -70,8 +70,8 @@ export function restoreText(restore: Restore, timeMs: number, node: number): str
     operation: "restore_cluster",
     access: "change",
     identity: "the cluster",
-    target: [source, ...parts, place && `from ${place}`].filter(Boolean).join(" "),
-    restored_place: place,
+    target: [source, ...parts, location && `from ${location}`].filter(Boolean).join(" "),
+    restored_place: location,
     restored_moment: moment,
     restored_cluster: cluster,
     result: "done",
@@ -81,13 +81,13 @@ export function restoreText(restore: Restore, timeMs: number, node: number): str
 /** Returns the JSON members of the entry for a change that the cluster made by itself. */
 export function decisionText(
   operation: string,
-  facts: PrintedFacts,
+  fields: PrintedAuditFields,
   timeMs: number,
   node: number,
 ): string {
   const time = new Date(timeMs).toISOString();
   const change = { port: "node", operation, access: "change", identity: "the cluster" };
-  return membersOf({ time, node, ...change, ...facts, result: "done" });
+  return membersOf({ time, node, ...change, ...fields, result: "done" });
 }
 
 export function outcomeText({ result, error, count }: AuditOutcome): string {

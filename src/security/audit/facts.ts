@@ -2,26 +2,26 @@ import type { AuditRow } from "#core/api-types/audit";
 
 type Plain = string | number | boolean | null | undefined;
 /** A value in an audit entry. A list is printed with spaces between its items. */
-export type Fact = Plain | readonly Plain[];
+export type AuditValue = Plain | readonly Plain[];
 
 /**
  * The fields that an operation records about a request. The audit log is not encrypted, so they may
  * hold names, addresses and options, but never payloads or secrets.
  */
-export interface AuditFacts {
+export interface AuditFields {
   /** The object of the request. Its parts are printed with slashes between them. */
-  readonly target?: readonly Fact[];
+  readonly target?: readonly AuditValue[];
   /**
    * This name is reserved: `verify-chain.ts` finds restores by this member, also in earlier
    * versions.
    */
   readonly operation?: never;
   /** All other fields become the `details` of the entry. */
-  readonly [name: string]: Fact | readonly Fact[];
+  readonly [name: string]: AuditValue | readonly AuditValue[];
 }
 
 /** Audit fields in the printed form that an entry has. */
-export interface PrintedFacts {
+export interface PrintedAuditFields {
   readonly target?: string | undefined;
   readonly details?: AuditRow["details"] | undefined;
 }
@@ -37,10 +37,10 @@ const NAMED_MAX = 20;
  * Prints audit fields within the size limits of an entry. Omits anything that is neither a
  * primitive value nor a list of primitive values.
  */
-export function printFacts({ target = [], ...others }: AuditFacts): PrintedFacts {
-  const parts = target.map((part) => printFact(part, TEXT_LENGTH_MAX)).filter(Boolean);
+export function printAuditFields({ target = [], ...others }: AuditFields): PrintedAuditFields {
+  const parts = target.map((part) => printValue(part, TEXT_LENGTH_MAX)).filter(Boolean);
   const details = Object.entries(others)
-    .map(([name, fact]) => [name, printFact(fact, DETAIL_LENGTH_MAX)] as const)
+    .map(([name, value]) => [name, printValue(value, DETAIL_LENGTH_MAX)] as const)
     .filter(([, text]) => text !== "")
     .slice(0, DETAILS_MAX);
   // Copy the strings, since a substring would keep the whole request body in memory.
@@ -50,9 +50,9 @@ export function printFacts({ target = [], ...others }: AuditFacts): PrintedFacts
   });
 }
 
-function printFact(fact: unknown, lengthMax: number): string {
-  if (!Array.isArray(fact)) return isPlain(fact) ? cut(String(fact), lengthMax) : "";
-  const items = fact.filter(isPlain);
+function printValue(value: unknown, lengthMax: number): string {
+  if (!Array.isArray(value)) return isPlain(value) ? cut(String(value), lengthMax) : "";
+  const items = value.filter(isPlain);
   const named: string[] = [];
   let length = 0;
   for (const item of items.slice(0, NAMED_MAX)) {
@@ -77,7 +77,7 @@ function cut(text: string, lengthMax: number): string {
  * Returns the origin of a URL, without user, password, path and query. The path of a webhook is
  * often its secret.
  */
-export function withoutCredentials(address: string | undefined): string | undefined {
+export function urlOriginOf(address: string | undefined): string | undefined {
   return address === undefined ? undefined : URL.parse(address)?.origin;
 }
 
@@ -85,7 +85,7 @@ export function withoutCredentials(address: string | undefined): string | undefi
  * Returns the audit fields for a read of the change feed. The cursor's value is left out, so that
  * successive pages share an entry.
  */
-export function feedFacts(cursor: string, services: readonly string[]): AuditFacts {
+export function feedAuditFields(cursor: string, services: readonly string[]): AuditFields {
   const from = cursor === "now" || cursor === "oldest" ? cursor : "cursor";
   return { from, services: services.length === 0 ? "*" : services };
 }

@@ -1,13 +1,13 @@
 import { ServerError } from "#core/errors/index";
 import type { ConnectionInfo } from "#platform/listener/connection-facts";
-import type { NewNode } from "#security/ca/authority";
-import { JOIN } from "#security/permissions/node-pages";
+import type { NodeJoinRequest } from "#security/ca/authority";
+import { JOIN_OPERATION } from "#security/permissions/node-pages";
 import type { AuditLog } from "./audit-log.ts";
 
 /** Records which nodes get a certificate, and who was refused one. */
 export async function recordJoin(
   log: AuditLog,
-  { node, connection }: { readonly node: NewNode; readonly connection: ConnectionInfo },
+  { node, connection }: { readonly node: NodeJoinRequest; readonly connection: ConnectionInfo },
   admit: () => Promise<string | undefined>,
 ): Promise<string | undefined> {
   const target = node.name;
@@ -15,7 +15,12 @@ export async function recordJoin(
     const certificate = await admit();
     if (certificate === undefined) return undefined;
     const identity = { name: node.name, proof: "token", roles: [] } as const;
-    const event = { operation: JOIN, identity, target, address: connection.remoteAddress };
+    const event = {
+      operation: JOIN_OPERATION,
+      identity,
+      target,
+      address: connection.remoteAddress,
+    };
     // Anyone may send a join request, but only holders of a token cause entries without a rate
     // limit.
     return await log.record(
@@ -26,7 +31,7 @@ export async function recordJoin(
   } catch (error) {
     if (error instanceof ServerError && [401, 403].includes(error.status)) {
       const credentials = { headers: {}, connection, target };
-      log.refuse({ operation: JOIN, credentials, identity: undefined, code: error.code });
+      log.refuse({ operation: JOIN_OPERATION, credentials, identity: undefined, code: error.code });
     }
     throw error;
   }

@@ -7,10 +7,10 @@ const KINDS_MAX = 1_000;
  * Coalesces identical events. The first event of a kind is reported immediately, and its repeats
  * are reported with a count at the end of the window.
  */
-export class Repeats<Event> {
+export class RepeatCoalescer<Event> {
   readonly #scheduler: Scheduler;
   readonly #windowMs: number;
-  readonly #tell: (event: Event, count: number) => Promise<void>;
+  readonly #report: (event: Event, count: number) => Promise<void>;
   readonly #counts = new Map<string, { event: Event; count: number }>();
   #timer: ScheduledCall | undefined;
 
@@ -18,12 +18,12 @@ export class Repeats<Event> {
     scheduler: Scheduler,
     {
       windowMs,
-      tell,
-    }: { readonly windowMs: number; tell(event: Event, count: number): Promise<void> },
+      report,
+    }: { readonly windowMs: number; report(event: Event, count: number): Promise<void> },
   ) {
     this.#scheduler = scheduler;
     this.#windowMs = windowMs;
-    this.#tell = tell;
+    this.#report = report;
   }
 
   /**
@@ -39,7 +39,7 @@ export class Repeats<Event> {
     }
     if (this.#counts.size < KINDS_MAX) this.#counts.set(kind, { event, count: 0 });
     this.#timer ??= this.#scheduler.after(this.#windowMs, () => this.flush());
-    await this.#tell(event, count);
+    await this.#report(event, count);
   }
 
   /** Reports the repeats that were counted so far. */
@@ -48,6 +48,6 @@ export class Repeats<Event> {
     this.#timer = undefined;
     const counted = [...this.#counts.values()];
     this.#counts.clear();
-    for (const { event, count } of counted) if (count > 0) void this.#tell(event, count);
+    for (const { event, count } of counted) if (count > 0) void this.#report(event, count);
   }
 }

@@ -2,16 +2,16 @@ import { Socket } from "node:net";
 import type { ToolCall, ToolCallAuditor } from "#cluster";
 import { readConnectionInfo } from "#platform/listener/connection-facts";
 import type { Identity } from "#security/auth/identity";
-import type { FindHolder } from "#security/tls/tool-roles";
+import type { FindCertificateHolder } from "#security/tls/tool-roles";
 import type { AuditLog } from "./audit-log.ts";
-import { printFacts } from "./facts.ts";
-import { factsOfTool } from "./tool-facts.ts";
+import { printAuditFields } from "./facts.ts";
+import { toolAuditFields } from "./tool-facts.ts";
 
 /** The identity of callers where no certificate is required. */
 const ANYONE: Identity = { name: "anyone", proof: "open", roles: ["admin"] };
 
 /** Records the requests that commands send directly to the node port, bypassing the admin API. */
-export function toolWitness(log: AuditLog, findHolder: FindHolder): ToolCallAuditor {
+export function toolWitness(log: AuditLog, findHolder: FindCertificateHolder): ToolCallAuditor {
   const identityOf = (connection: ToolCall["connection"]): Identity | undefined => {
     const holder = findHolder(connection);
     return holder && { name: holder.name, proof: "certificate", roles: holder.roles };
@@ -24,22 +24,22 @@ export function toolWitness(log: AuditLog, findHolder: FindHolder): ToolCallAudi
       // member and refuses it, so it gets no entry.
       const isProbe = isDryRun && operation.name === "cluster.provision";
       if (!log.isOn || isProbe) return run();
-      const facts = { ...printFacts(factsOfTool(operation.name, request)), isDryRun };
-      const address = factsOf(connection).remoteAddress;
+      const fields = { ...printAuditFields(toolAuditFields(operation.name, request)), isDryRun };
+      const address = connectionInfoOf(connection).remoteAddress;
       const event = { operation, identity: identityOf(connection) ?? ANYONE, address };
-      return log.record({ ...event, ...facts }, run, (outcome) =>
+      return log.record({ ...event, ...fields }, run, (outcome) =>
         "error" in outcome ? { error: codeOf(outcome.error) } : {},
       );
     },
     refused({ operation, connection }) {
-      const credentials = { headers: {}, connection: factsOf(connection) };
+      const credentials = { headers: {}, connection: connectionInfoOf(connection) };
       const identity = identityOf(connection);
       log.refuse({ operation, credentials, identity, code: "CALLER_REFUSED" });
     },
   };
 }
 
-function factsOf(connection: ToolCall["connection"]) {
+function connectionInfoOf(connection: ToolCall["connection"]) {
   const address = { port: "node", localPort: undefined } as const;
   if (!(connection instanceof Socket)) return { ...address, remoteAddress: undefined };
   return readConnectionInfo(connection, { ...address, localPort: connection.localPort });

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import type { AuditPosition, AuditRow } from "#core/api-types/audit";
 
 /** A position in the audit log that an earlier verification saw. */
-export interface KnownPlace extends AuditPosition {
+export interface KnownAuditPosition extends AuditPosition {
   /**
    * The time of the last restore in the log at that verification. Only a later restore can have
    * undone the position.
@@ -28,11 +28,11 @@ const RESTORE = ',"operation":"restore_cluster",';
  * Verifies the hash chain of the audit log. It takes each entry as its stored text. An entry's hash
  * covers the rest of its text, which includes the hash of the previous entry.
  */
-export class ChainCheck {
+export class AuditChainVerifier {
   #first: AuditPosition | undefined;
   #last: AuditPosition | undefined;
   #count = 0;
-  readonly #known: KnownPlace | undefined;
+  readonly #known: KnownAuditPosition | undefined;
   #fault: AuditFault | undefined;
   /** Set if the log has a different entry at the known position. */
   #replaced: AuditFault | undefined;
@@ -42,7 +42,7 @@ export class ChainCheck {
   #earliestMs: number | undefined;
 
   /** @param known a position that the log had earlier, and must still have */
-  constructor(known?: KnownPlace) {
+  constructor(known?: KnownAuditPosition) {
     this.#known = known;
   }
 
@@ -97,7 +97,7 @@ export class ChainCheck {
     if (isRestore) {
       this.#restoredAtMs = timeMs;
       const isNew = timeMs > (known?.restoredAtMs ?? -1);
-      if (isNew && this.#liesAfter(row)) this.#undoneBy ??= row;
+      if (isNew && this.#isKnownAfter(row)) this.#undoneBy ??= row;
     } else if (row.result !== "unknown") {
       // Entries with the result `unknown` are skipped. They carry their start time, which may be
       // from the previous cluster.
@@ -106,7 +106,7 @@ export class ChainCheck {
   }
 
   /** Whether the known position is later than the moment that a restore went back to. */
-  #liesAfter({ number, restored_moment: moment = "" }: AuditRow): boolean {
+  #isKnownAfter({ number, restored_moment: moment = "" }: AuditRow): boolean {
     if (this.#known === undefined) return false;
     // A cluster that an earlier version restored gets the restore entry only at its upgrade, so
     // compare the times too.

@@ -6,15 +6,15 @@ import { isPublicOperation, type Operation } from "#base/operation";
 import { type ErrorCode, ServerError } from "#core/errors/index";
 import { rightsFor } from "#security/permissions/grants";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
-import { describeLimits } from "#security/permissions/limits";
+import { describeRestrictions } from "#security/permissions/limits";
 import { formatRate, type Rate } from "#security/permissions/rate";
 import { mayUse, rolesFor } from "#security/permissions/roles";
 import {
   type Authenticator,
-  type Credentials,
   type Identity,
   NEVER_MS,
-  type Proven,
+  type RequestCredentials,
+  type VerifiedIdentity,
 } from "./identity.ts";
 import { RequestRates } from "./request-rates.ts";
 
@@ -26,7 +26,7 @@ export interface AuthorizerOptions {
   readonly logger: Logger;
   readonly clock: Clock;
   /** Called for every refused request. */
-  readonly onRefused?: (refusal: Refusal) => void;
+  readonly onRefused?: (refusal: AccessRefusal) => void;
   /** If omitted, requests are not rate limited. */
   readonly rates?: RateOptions | undefined;
 }
@@ -40,15 +40,20 @@ export interface RateOptions {
 }
 
 /** A request that the authorizer refused. */
-export interface Refusal {
+export interface AccessRefusal {
   readonly operation: Operation;
-  readonly credentials: Credentials;
+  readonly credentials: RequestCredentials;
   /** Undefined if the caller is not authenticated. */
   readonly identity: Identity | undefined;
   readonly code: ErrorCode;
 }
 
-const ANYONE: Proven = { name: "anyone", proof: "open", roles: ["admin"], expiresAtMs: NEVER_MS };
+const ANYONE: VerifiedIdentity = {
+  name: "anyone",
+  proof: "open",
+  roles: ["admin"],
+  expiresAtMs: NEVER_MS,
+};
 
 /**
  * Authenticates, authorizes and rate limits every request on a port, before any work is done for
@@ -73,7 +78,10 @@ export class Authorizer {
    * @throws ServerError `UNAUTHENTICATED`, `ROLE_INSUFFICIENT`, `RATE_LIMITED`, either directly or
    *   as a rejection
    */
-  admit(operation: Operation, credentials: Credentials): Proven | Promise<Proven> {
+  admit(
+    operation: Operation,
+    credentials: RequestCredentials,
+  ): VerifiedIdentity | Promise<VerifiedIdentity> {
     if (this.#isOpen(operation)) return ANYONE;
     const identity = this.#identify(operation, credentials);
     if (!(identity instanceof Promise)) return this.#letIn(operation, credentials, identity);
@@ -84,7 +92,7 @@ export class Authorizer {
    * Returns the caller's identity if it may use the operation. Does not refuse, count or record
    * anything.
    */
-  async peek(operation: Operation, credentials: Credentials): Promise<Identity | undefined> {
+  async peek(operation: Operation, credentials: RequestCredentials): Promise<Identity | undefined> {
     if (this.#isOpen(operation)) return ANYONE;
     const found = Promise.resolve(this.#find(credentials, this.#options.authenticators));
     const known = await found.catch(() => undefined);
@@ -114,7 +122,7 @@ export class Authorizer {
   async *watch(
     chunks: AsyncIterable<Uint8Array>,
     operation: Operation,
-    credentials: Credentials,
+    credentials: RequestCredentials,
   ): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
       if (!this.#isOpen(operation)) await this.#identify(operation, credentials);
@@ -123,7 +131,7 @@ export class Authorizer {
   }
 
   /** Reports a refusal that an operation made itself, after the authorizer admitted the request. */
-  tellRefusal(refusal: Refusal): void {
+  reportRefusal(refusal: AccessRefusal): void {
     this.#options.onRefused?.(refusal);
   }
 
@@ -131,7 +139,11 @@ export class Authorizer {
     return !this.#options.isProtected() || isPublicOperation(operation);
   }
 
-  #letIn(operation: Operation, credentials: Credentials, identity: Proven): Proven {
+  #letIn(
+    operation: Operation,
+    credentials: RequestCredentials,
+    identity: VerifiedIdentity,
+  ): VerifiedIdentity {
     const rate = this.#rateOf(identity);
     // Handlers that dial in are exempt, since they send a request for each call that they receive.
     if (rate !== undefined && operation !== INGRESS_OPERATIONS.serve) {
@@ -140,8 +152,8 @@ export class Authorizer {
       if (waitMs > 0) this.#refuseForNow(refusal, rate, waitMs);
     }
     if (operation.access === "change" && operation.port !== "ingress") {
-      const facts = { operation: operation.name, token: identity.name };
-      this.#options.logger.info("Changing something", facts);
+      const fields = { operation: operation.name, token: identity.name };
+      this.#options.logger.info("Changing something", fields);
     }
     return identity;
   }
@@ -164,19 +176,26 @@ export class Authorizer {
     return this.#rates.waitMsOf(`${rate.count} ${rate.periodMs} ${proof} ${name}`, rate);
   }
 
-  #refuseForNow(refusal: Refusal & { identity: Identity }, rate: Rate, waitMs: number): never {
+  #refuseForNow(
+    refusal: AccessRefusal & { identity: Identity },
+    rate: Rate,
+    waitMs: number,
+  ): never {
     const { name } = refusal.identity;
     this.#options.onRefused?.(refusal);
     this.#options.rates?.onLimited();
-    const facts = { token: name, rate: formatRate(rate) };
-    this.#refusals.info(`${name} rate`, "Refused a request over the rate of its sender", facts);
+    const fields = { token: name, rate: formatRate(rate) };
+    this.#refusals.info(`${name} rate`, "Refused a request over the rate of its sender", fields);
     const retryAfterSeconds = Math.ceil(waitMs / 1_000);
-    const text = `"${name}" is over its rate of ${facts.rate}; try again in ${retryAfterSeconds} s`;
+    const text = `"${name}" is over its rate of ${fields.rate}; try again in ${retryAfterSeconds} s`;
     throw new ServerError("RATE_LIMITED", text, { details: { retryAfterSeconds } });
   }
 
   /** Returns the caller's identity, or throws if the caller may not use the operation. */
-  #identify(operation: Operation, credentials: Credentials): Proven | Promise<Proven> {
+  #identify(
+    operation: Operation,
+    credentials: RequestCredentials,
+  ): VerifiedIdentity | Promise<VerifiedIdentity> {
     const found = this.#find(credentials, this.#options.authenticators);
     return found instanceof Promise
       ? found.then(
@@ -186,7 +205,11 @@ export class Authorizer {
       : this.#check(operation, credentials, found);
   }
 
-  #check(operation: Operation, credentials: Credentials, known: Proven | undefined): Proven {
+  #check(
+    operation: Operation,
+    credentials: RequestCredentials,
+    known: VerifiedIdentity | undefined,
+  ): VerifiedIdentity {
     if (known === undefined) {
       const { authorization, cookie } = credentials.headers;
       const isBare = authorization === undefined && cookie === undefined;
@@ -198,28 +221,28 @@ export class Authorizer {
     if (isAllowed(identity, operation)) return identity;
     const { name, roles, limits } = identity;
     this.#options.onRefused?.({ operation, credentials, identity, code: "ROLE_INSUFFICIENT" });
-    const facts = { operation: operation.name, token: name, roles: roles.join(" ") };
-    this.#refusals.info(`${name} ${operation.name}`, "Refused a request", facts);
+    const fields = { operation: operation.name, token: name, roles: roles.join(" ") };
+    this.#refusals.info(`${name} ${operation.name}`, "Refused a request", fields);
     const reason = mayUse(roles, operation)
-      ? `a token without limits; "${name}" is limited to ${describeLimits(limits)}`
+      ? `a token without limits; "${name}" is limited to ${describeRestrictions(limits)}`
       : `the role ${rolesFor(operation).join(" or ")}; "${name}" has ${roles.join(" and ")}`;
     throw new ServerError("ROLE_INSUFFICIENT", `"${operation.text}" needs ${reason}`);
   }
 
-  #refuse(operation: Operation, credentials: Credentials, error: Error): never {
+  #refuse(operation: Operation, credentials: RequestCredentials, error: Error): never {
     const code = error instanceof ServerError ? error.code : "UNAUTHENTICATED";
     this.#options.onRefused?.({ operation, credentials, identity: undefined, code });
     const { remoteAddress } = credentials.connection;
-    const facts = { operation: operation.name, remoteAddress, reason: error.message };
+    const fields = { operation: operation.name, remoteAddress, reason: error.message };
     const message = "Refused a request without a valid token";
-    this.#refusals.info(`from ${remoteAddress}`, message, facts);
+    this.#refusals.info(`from ${remoteAddress}`, message, fields);
     throw error;
   }
 
   #find(
-    credentials: Credentials,
+    credentials: RequestCredentials,
     authenticators: readonly Authenticator[],
-  ): Proven | undefined | Promise<Proven | undefined> {
+  ): VerifiedIdentity | undefined | Promise<VerifiedIdentity | undefined> {
     for (const [index, authenticator] of authenticators.entries()) {
       const identity = authenticator.identify(credentials);
       if (identity instanceof Promise) {
@@ -232,7 +255,7 @@ export class Authorizer {
   }
 }
 
-function withRights(known: Proven, operation: Operation): Proven {
+function withRights(known: VerifiedIdentity, operation: Operation): VerifiedIdentity {
   return known.grants === undefined ? known : { ...known, ...rightsFor(known, operation) };
 }
 

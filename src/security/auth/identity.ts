@@ -7,7 +7,7 @@ import type { TokenRestrictions } from "#security/permissions/limits";
 import type { Rate } from "#security/permissions/rate";
 
 /** The parts of a request that identify its caller. */
-export interface Credentials {
+export interface RequestCredentials {
   readonly headers: Pick<IncomingHttpHeaders, "authorization" | "cookie">;
   readonly connection: ConnectionInfo;
   /**
@@ -47,7 +47,7 @@ export const NEVER_MS = Number.POSITIVE_INFINITY;
  * An identity that an authenticator has verified. It includes the accepted secret, unless the
  * connection itself is the proof.
  */
-export type Proven = Identity & {
+export type VerifiedIdentity = Identity & {
   /**
    * The time when the proof expires, or `NEVER_MS`. Nothing that the identity signs is valid for
    * longer.
@@ -62,5 +62,7 @@ export interface Authenticator {
    * them. A returned promise may reject with a `ServerError` that says why they are invalid. No
    * other authenticator is tried then.
    */
-  identify(credentials: Credentials): Proven | undefined | Promise<Proven | undefined>;
+  identify(
+    credentials: RequestCredentials,
+  ): VerifiedIdentity | undefined | Promise<VerifiedIdentity | undefined>;
 }

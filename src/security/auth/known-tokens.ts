@@ -1,5 +1,10 @@
 import { Secret } from "#base/secret";
-import { type Authenticator, type Credentials, NEVER_MS, type Proven } from "./identity.ts";
+import {
+  type Authenticator,
+  NEVER_MS,
+  type RequestCredentials,
+  type VerifiedIdentity,
+} from "./identity.ts";
 import type { TokenRegistry } from "./token-registry.ts";
 
 /**
@@ -16,7 +21,7 @@ export function knownTokens(tokens: Pick<TokenRegistry, "find">): Authenticator 
     identify: ({ headers }) => find(bearerIn(headers)) ?? find(keptIn(headers)),
   };
 
-  function find(secret: string | undefined): Proven | undefined {
+  function find(secret: string | undefined): VerifiedIdentity | undefined {
     if (secret === undefined) return undefined;
     const token = tokens.find(secret);
     if (token === undefined) return undefined;
@@ -25,11 +30,11 @@ export function knownTokens(tokens: Pick<TokenRegistry, "find">): Authenticator 
   }
 }
 
-function bearerIn({ authorization = "" }: Credentials["headers"]): string | undefined {
+function bearerIn({ authorization = "" }: RequestCredentials["headers"]): string | undefined {
   return /^Bearer +(\S+) *$/i.exec(authorization)?.[1];
 }
 
-function keptIn({ cookie }: Credentials["headers"]): string | undefined {
+function keptIn({ cookie }: RequestCredentials["headers"]): string | undefined {
   const cookies = cookie?.split(";").map((each) => each.trim().split("="));
   return cookies?.find(([name]) => name === TOKEN_COOKIE)?.[1];
 }

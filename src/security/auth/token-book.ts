@@ -20,12 +20,12 @@ export interface StoredToken {
 }
 
 /** All tokens of the cluster. The admin API is open while the list is empty. */
-export type TokenBook = readonly StoredToken[];
+export type TokenList = readonly StoredToken[];
 
 const TOKENS_MAX = 1_000;
 const SECRET_BYTES = 32;
 /** Lets people and secret scanners recognize a token. */
-export const PREFIX = "stet_";
+export const TOKEN_PREFIX = "stet_";
 /** Matches the secret of a sign-in session anywhere in a header. */
 export const SESSION_SECRET = /\bstet_session_[\w-]+/;
 
@@ -53,10 +53,10 @@ const documentSchema = z.object({
 /** The format of the token document in the metadata store. */
 export const TOKEN_FORMAT = {
   name: "access/tokens" as const,
-  empty: [] as TokenBook,
+  empty: [] as TokenList,
   bytesMax: 1024 * 1024,
-  encode: (tokens: TokenBook): Uint8Array => Buffer.from(JSON.stringify({ version: 1, tokens })),
-  decode: (contents: Uint8Array): TokenBook =>
+  encode: (tokens: TokenList): Uint8Array => Buffer.from(JSON.stringify({ version: 1, tokens })),
+  decode: (contents: Uint8Array): TokenList =>
     documentSchema.parse(JSON.parse(Buffer.from(contents).toString())).tokens,
 };
 
@@ -66,7 +66,7 @@ export const TOKEN_FORMAT = {
  * @param kind a label that follows the prefix
  */
 export function createSecret(kind = ""): string {
-  return PREFIX + kind + randomBytes(SECRET_BYTES).toString("base64url");
+  return TOKEN_PREFIX + kind + randomBytes(SECRET_BYTES).toString("base64url");
 }
 
 export function hashOf(secret: string): string {
@@ -78,19 +78,19 @@ export function hashOf(secret: string): string {
  *
  * @throws ServerError `TOKEN_EXISTS`, `TOKEN_NEEDED`, `TOKENS_FULL`
  */
-export function addToken(book: TokenBook, token: StoredToken): TokenBook {
-  if (book.some(({ name }) => name === token.name)) {
+export function addToken(tokens: TokenList, token: StoredToken): TokenList {
+  if (tokens.some(({ name }) => name === token.name)) {
     throw new ServerError("TOKEN_EXISTS", `There is a token called "${token.name}" already`);
   }
-  if (!hasAdmin([...book, token])) {
+  if (!hasAdmin([...tokens, token])) {
     const text =
       "The first token needs the role admin, no limits and no end: it creates the others";
     throw new ServerError("TOKEN_NEEDED", text);
   }
-  if (book.length >= TOKENS_MAX) {
+  if (tokens.length >= TOKENS_MAX) {
     throw new ServerError("TOKENS_FULL", `There are ${TOKENS_MAX} tokens already`);
   }
-  return [...book, token];
+  return [...tokens, token];
 }
 
 /**
@@ -100,9 +100,9 @@ export function addToken(book: TokenBook, token: StoredToken): TokenBook {
  *   API again
  * @throws ServerError `NOT_FOUND`, `TOKEN_NEEDED`
  */
-export function removeToken(book: TokenBook, name: string, opens: boolean): TokenBook {
-  const rest = book.filter((token) => token.name !== name);
-  if (rest.length === book.length) {
+export function removeToken(tokens: TokenList, name: string, opens: boolean): TokenList {
+  const rest = tokens.filter((token) => token.name !== name);
+  if (rest.length === tokens.length) {
     throw new ServerError("NOT_FOUND", `There is no token called "${name}"`);
   }
   if (hasAdmin(rest)) return rest;
@@ -117,7 +117,7 @@ export function removeToken(book: TokenBook, name: string, opens: boolean): Toke
  * Whether there is an admin token without limits or expiry. An expiring token could leave the
  * cluster without an admin, and a limited token cannot create tokens.
  */
-function hasAdmin(tokens: TokenBook): boolean {
+function hasAdmin(tokens: TokenList): boolean {
   return tokens.some(
     ({ roles, limits, expiresAtMs }) =>
       roles.includes("admin") && limits === undefined && expiresAtMs === undefined,

@@ -4,11 +4,11 @@ import { type DocumentStore, VersionedDocument } from "#platform/documents/versi
 import {
   addToken,
   hashOf,
-  PREFIX,
   removeToken,
   type StoredToken,
   TOKEN_FORMAT,
-  type TokenBook,
+  TOKEN_PREFIX,
+  type TokenList,
 } from "./token-book.ts";
 
 export interface TokenRegistryOptions {
@@ -23,7 +23,7 @@ export interface TokenRegistryOptions {
 /** This node's copy of the cluster's tokens. */
 export class TokenRegistry {
   readonly #clock: Clock;
-  readonly #document: VersionedDocument<TokenBook>;
+  readonly #document: VersionedDocument<TokenList>;
   #byHash: ReadonlyMap<string, StoredToken> = new Map();
   /**
    * Caches the tokens that were presented since the last change, since hashing is too slow for a
@@ -37,8 +37,8 @@ export class TokenRegistry {
       store,
       logger,
       format: TOKEN_FORMAT,
-      onChange: (book) => {
-        this.#byHash = new Map(book.map((token) => [token.hash, token]));
+      onChange: (tokens) => {
+        this.#byHash = new Map(tokens.map((token) => [token.hash, token]));
         this.#bySecret = new Map();
         onChange?.(this.isProtected);
       },
@@ -57,7 +57,7 @@ export class TokenRegistry {
     return this.#byHash.size > 0;
   }
 
-  list(): TokenBook {
+  list(): TokenList {
     return [...this.#byHash.values()];
   }
 
@@ -70,7 +70,7 @@ export class TokenRegistry {
 
   #findByHash(secret: string): StoredToken | undefined {
     // Avoid hashing the tokens of identity providers, which also arrive with every request.
-    if (!secret.startsWith(PREFIX)) return undefined;
+    if (!secret.startsWith(TOKEN_PREFIX)) return undefined;
     const token = this.#byHash.get(hashOf(secret));
     if (token !== undefined) this.#bySecret.set(secret, token);
     return token;
@@ -79,16 +79,16 @@ export class TokenRegistry {
   /** @throws ServerError any error of `addToken` */
   async add(token: Omit<StoredToken, "createdAtMs">): Promise<void> {
     const created = { ...token, createdAtMs: this.#clock.nowMs() };
-    await this.#document.change((book) => ({
-      content: addToken(book, created),
+    await this.#document.change((tokens) => ({
+      content: addToken(tokens, created),
       result: undefined,
     }));
   }
 
   /** @throws ServerError any error of `removeToken` */
   async remove(name: string, opens: boolean): Promise<void> {
-    await this.#document.change((book) => ({
-      content: removeToken(book, name, opens),
+    await this.#document.change((tokens) => ({
+      content: removeToken(tokens, name, opens),
       result: undefined,
     }));
   }

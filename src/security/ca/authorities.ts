@@ -25,7 +25,7 @@ export interface Authorities {
 }
 
 /** The list of authorities that nodes should trust, signed with the key of the first authority. */
-export interface Announcement {
+export interface AuthorityAnnouncement {
   readonly authorities: string;
   readonly signature: string;
 }
@@ -97,7 +97,7 @@ export function hasIssued(authority: X509Certificate, certificate: X509Certifica
   return certificate.checkIssued(authority) && certificate.verify(authority.publicKey);
 }
 
-export function announce({ all }: Authorities, key: string): Announcement {
+export function announceAuthorities({ all }: Authorities, key: string): AuthorityAnnouncement {
   const authorities = all.join("");
   const signature = sign("sha256", Buffer.from(PURPOSE + authorities), key).toString("base64");
   return { authorities, signature };
@@ -108,7 +108,10 @@ export function announce({ all }: Authorities, key: string): Announcement {
  * this node trusts. A node's signature is not enough, since a stolen node could then never be
  * locked out.
  */
-export function readLater(present: Authorities, announced: Announcement): Authorities | undefined {
+export function readNewerAuthorities(
+  present: Authorities,
+  announced: AuthorityAnnouncement,
+): Authorities | undefined {
   const text = Buffer.from(PURPOSE + announced.authorities);
   const signature = Buffer.from(announced.signature, "base64");
   const isSigned = present.all.some(({ publicKey }) =>

@@ -5,9 +5,9 @@ import type { Clock } from "#base/clock";
 import { ServerError } from "#core/errors/index";
 import type { AccessFolder } from "./access-folder.ts";
 import {
-  type Announcement,
   type Authorities,
-  announce,
+  type AuthorityAnnouncement,
+  announceAuthorities,
   findKey,
   generationOf,
   readAuthorities,
@@ -15,7 +15,7 @@ import {
 import {
   describeRenewal,
   listPending,
-  type NodeAnswer,
+  type NodeTrustResponse,
   type RenewalStatus,
 } from "./renewal-status.ts";
 
@@ -31,7 +31,7 @@ export interface AuthorityRenewalOptions {
    * Queries all nodes, including this one, for the authorities that they trust. The nodes first
    * apply the announcement, if there is one.
    */
-  askNodes(announcement: Announcement | undefined): Promise<readonly NodeAnswer[]>;
+  askNodes(announcement: AuthorityAnnouncement | undefined): Promise<readonly NodeTrustResponse[]>;
 }
 
 /** The cluster's authorities together with the issuing authority's private key. */
@@ -140,7 +140,7 @@ export class AuthorityRenewal {
   }
 
   async #spread(held: Held): Promise<RenewalStatus> {
-    const announcement = announce(held, held.key);
+    const announcement = announceAuthorities(held, held.key);
     const status = this.#describe(held, await this.#options.askNodes(announcement));
     this.#followed = listPending(status) === "" ? announcement.authorities : "";
     return status;
@@ -151,12 +151,12 @@ export class AuthorityRenewal {
    * depends on that key.
    */
   async #requireKeyLost(held: Held): Promise<void> {
-    const answers = await this.#options.askNodes(announce(held, held.key));
-    const findNode = (fact: "hasKey" | "isIssuer") =>
+    const answers = await this.#options.askNodes(announceAuthorities(held, held.key));
+    const findNode = (property: "hasKey" | "isIssuer") =>
       answers.find(
         ({ trust }) =>
           typeof trust !== "string" &&
-          trust.trusted.some((it) => it[fact] && it.fingerprint === held.newest.fingerprint256),
+          trust.trusted.some((it) => it[property] && it.fingerprint === held.newest.fingerprint256),
       );
     const holder = findNode("hasKey");
     if (holder !== undefined) {
@@ -197,7 +197,7 @@ export class AuthorityRenewal {
     this.#options.folder.write("authority", [...own, ...others].join(""));
   }
 
-  #describe(authorities: Authorities, answers: readonly NodeAnswer[]): RenewalStatus {
+  #describe(authorities: Authorities, answers: readonly NodeTrustResponse[]): RenewalStatus {
     const ca = resolve(this.#options.folder.pathOf("authority"));
     return { ...describeRenewal(authorities, answers), ca };
   }

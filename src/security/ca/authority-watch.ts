@@ -31,7 +31,7 @@ const NEXT_STEPS = {
 export function watchAuthority(options: AuthorityWatchOptions): () => void {
   const { folder, clock, scheduler, conditions, logger } = options;
   const intervalMs = Math.min(INTERVAL_MS_MAX, options.intervalMs);
-  let next: ScheduledCall | undefined = scheduler.after(0, () => void look());
+  let next: ScheduledCall | undefined = scheduler.after(0, () => void check());
   function report(): void {
     const present = readAuthorities(folder.read("authority"));
     if (present === undefined) return;
@@ -41,14 +41,14 @@ export function watchAuthority(options: AuthorityWatchOptions): () => void {
     conditions.replace("AUTHORITY_EXPIRES", endMs - clock.nowMs() < WARNING_MS ? [end] : []);
     conditions.replace("AUTHORITY_RENEWING", step === "none" ? [] : [{ detail: NEXT_STEPS[step] }]);
   }
-  async function look(): Promise<void> {
+  async function check(): Promise<void> {
     try {
       report();
       await options.catchUp();
     } catch (error) {
       logger.warn("Cannot check the authority of the cluster", { error });
     }
-    if (next !== undefined) next = scheduler.after(intervalMs, () => void look());
+    if (next !== undefined) next = scheduler.after(intervalMs, () => void check());
   }
   return () => {
     next?.cancel();

@@ -7,15 +7,15 @@ import { type AccessFolder, readAuthority, readTrusted } from "./access-folder.t
 import { authorityName, hasIssued } from "./authorities.ts";
 import {
   type CertificateRequest,
+  type CertificateSubject,
+  type CertificateValidity,
   createKey,
   createRequest,
   createRoot,
-  issue,
+  issueCertificate,
   type KeyedCertificate,
   readRequest,
   renew,
-  type Subject,
-  type Validity,
 } from "./x509.ts";
 
 export interface AuthorityOptions {
@@ -30,7 +30,7 @@ export interface AuthorityOptions {
 }
 
 /** The join request of a new node. */
-export interface NewNode {
+export interface NodeJoinRequest {
   readonly secret: string;
   readonly name: string;
   readonly hosts: readonly string[];
@@ -85,7 +85,7 @@ export class CertificateAuthority {
   /**
    * Creates the cluster's authority, or replaces a lost one, and issues a certificate to this node.
    */
-  static async found(options: AuthorityOptions, node: Pick<Subject, "name" | "hosts">) {
+  static async found(options: AuthorityOptions, node: Pick<CertificateSubject, "name" | "hosts">) {
     const { folder, clock } = options;
     const root = await createAuthority(1, clock);
     const authority = new CertificateAuthority(options, root);
@@ -131,8 +131,8 @@ export class CertificateAuthority {
    *
    * @throws ServerError `JOIN_TOKEN_INVALID`, `INVALID_ARGUMENT`
    */
-  async admit({ secret, name, hosts, request }: NewNode): Promise<string> {
-    const key = keyHashOf(await understand(request));
+  async admit({ secret, name, hosts, request }: NodeJoinRequest): Promise<string> {
+    const key = keyHashOf(await requireRequest(request));
     const hash = sha256(secret);
     const invitations = this.#readInvitations();
     const invitation = invitations.find((each) => each.hash === hash);
@@ -184,17 +184,17 @@ export class CertificateAuthority {
     return (await renew(this.#root, present.toString(), this.#validityFor(name))) + this.#root.cert;
   }
 
-  async #issue(request: string, owner: Subject): Promise<string> {
+  async #issue(request: string, owner: CertificateSubject): Promise<string> {
     const { name, hosts } = owner;
     const subject = { ...owner, hosts: checkHosts(hosts) };
-    const asked = await understand(request);
+    const parsed = await requireRequest(request);
     const validity = this.#validityFor(name, ...hosts);
     // Append the authority's certificate. Servers present it too, so that new nodes can check it
     // against its hash.
-    return (await issue(this.#root, asked, subject, validity)) + this.#root.cert;
+    return (await issueCertificate(this.#root, parsed, subject, validity)) + this.#root.cert;
   }
 
-  #validityFor(...names: readonly string[]): Validity {
+  #validityFor(...names: readonly string[]): CertificateValidity {
     const { clock, lifetimeMs, revokedAtMs } = this.#options;
     const nowMs = clock.nowMs();
     const earlyMs = nowMs - Math.min(SKEW_MS, lifetimeMs / 10);
@@ -216,7 +216,7 @@ export class CertificateAuthority {
   }
 }
 
-async function understand(pem: string): Promise<CertificateRequest> {
+async function requireRequest(pem: string): Promise<CertificateRequest> {
   const request = await readRequest(pem);
   if (request !== undefined) return request;
   throw new ServerError("INVALID_ARGUMENT", "This is no certificate request (PKCS #10, PEM)");

@@ -5,7 +5,7 @@ import { ServerError } from "#core/errors/index";
 import type { Role } from "#core/model/role-names";
 import { type AccessFolder, readAuthority, readTrusted } from "./access-folder.ts";
 import { hasIssued } from "./authorities.ts";
-import type { AuthorityOptions, CertificateAuthority, NewNode } from "./authority.ts";
+import type { AuthorityOptions, CertificateAuthority, NodeJoinRequest } from "./authority.ts";
 import type { AuthorityRenewal } from "./authority-renewal.ts";
 import { printJoinToken } from "./join-token.ts";
 import type { RevocationRegistry, RevokedName } from "./revocation-registry.ts";
@@ -24,7 +24,7 @@ export interface CertificateServiceOptions {
 }
 
 /** The dependencies that are available only once the node belongs to a cluster. */
-export interface ServiceSurroundings {
+export interface CertificateClusterContext {
   /** Undefined while this node runs without a certificate. */
   readonly revocations: RevocationRegistry | undefined;
   /**
@@ -40,7 +40,7 @@ export interface ServiceSurroundings {
 }
 
 /** A join token, as text. */
-export interface Invited {
+export interface IssuedJoinToken {
   readonly token: string;
   readonly expiresAtMs: number;
 }
@@ -48,14 +48,14 @@ export interface Invited {
 /** Handles this node's certificate requests from operators and from new nodes. */
 export class CertificateService {
   readonly #options: CertificateServiceOptions;
-  #surroundings: ServiceSurroundings | undefined;
+  #surroundings: CertificateClusterContext | undefined;
 
   constructor(options: CertificateServiceOptions) {
     this.#options = options;
   }
 
   /** Called once the node belongs to a cluster. */
-  open(surroundings: ServiceSurroundings): void {
+  open(surroundings: CertificateClusterContext): void {
     this.#surroundings = surroundings;
   }
 
@@ -111,7 +111,7 @@ export class CertificateService {
   }
 
   /** Makes a token with which a new node gets its certificate. @throws ServerError */
-  async invite(node: string, lifetimeMs: number): Promise<Invited> {
+  async invite(node: string, lifetimeMs: number): Promise<IssuedJoinToken> {
     const authority = await this.#requireAuthority();
     const { secret, expiresAtMs } = authority.invite(node, lifetimeMs);
     const address = (this.#surroundings?.address() ?? "").replace(/^http:/, "https:");
@@ -122,7 +122,7 @@ export class CertificateService {
   /**
    * Issues a new node's certificate. Returns undefined if this node does not issue certificates.
    */
-  async admit(node: NewNode): Promise<string | undefined> {
+  async admit(node: NodeJoinRequest): Promise<string | undefined> {
     return await (await this.#findAuthority())?.admit(node);
   }
 

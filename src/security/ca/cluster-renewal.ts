@@ -4,16 +4,16 @@ import type { Clock } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster, NodeInfo } from "#cluster";
 import { allows } from "#core/records/formats";
-import type { Announcement } from "./authorities.ts";
+import type { AuthorityAnnouncement } from "./authorities.ts";
 import { AuthorityRenewal } from "./authority-renewal.ts";
 import { answerTrust, type NodeTrust, type NodeTrustOptions } from "./node-trust.ts";
-import type { NodeAnswer } from "./renewal-status.ts";
+import type { NodeTrustResponse } from "./renewal-status.ts";
 
 const SERVICE = "access.trust";
 const TIMEOUT_MS = 10_000;
 
-interface Question {
-  readonly announcement?: Announcement | undefined;
+interface TrustRequest {
+  readonly announcement?: AuthorityAnnouncement | undefined;
 }
 
 /**
@@ -24,8 +24,8 @@ export function openAuthorityRenewal(
   cluster: Cluster,
   options: NodeTrustOptions & { readonly clock: Clock },
 ): AuthorityRenewal {
-  cluster.transport.register(SERVICE, async (question) =>
-    encodeJson(await answerTrust(options, decodeJson<Question>(question).announcement)),
+  cluster.transport.register(SERVICE, async (request) =>
+    encodeJson(await answerTrust(options, decodeJson<TrustRequest>(request).announcement)),
   );
   return new AuthorityRenewal({
     ...options,
@@ -36,27 +36,30 @@ export function openAuthorityRenewal(
         Promise.all(some.map((node) => ask(cluster, node, { announcement })));
       // Query each machine's first node first, since it writes the files that the machine's other
       // nodes read.
-      const firsts = await askAll(nodes.filter(isFirst));
-      const others = await askAll(nodes.filter((node) => !isFirst(node)));
+      const firsts = await askAll(nodes.filter(isFirstOnMachine));
+      const others = await askAll(nodes.filter((node) => !isFirstOnMachine(node)));
       return [...firsts, ...others].sort((a, b) => a.name.localeCompare(b.name));
     },
   });
 }
 
 /** Whether a node is the first of its machine. */
-export function isFirst({ machine, nodeName }: Pick<NodeInfo, "machine" | "nodeName">): boolean {
+export function isFirstOnMachine({
+  machine,
+  nodeName,
+}: Pick<NodeInfo, "machine" | "nodeName">): boolean {
   return machine === undefined || machine === nodeName;
 }
 
 async function ask(
   { transport }: Cluster,
   { nodeId, nodeName: name, isAlive }: NodeInfo,
-  question: Question,
-): Promise<NodeAnswer> {
+  request: TrustRequest,
+): Promise<NodeTrustResponse> {
   if (!isAlive) return { name, trust: "is down" };
   try {
     const target = { nodeId, service: SERVICE } as const;
-    const answer = await transport.call(target, encodeJson(question), { timeoutMs: TIMEOUT_MS });
+    const answer = await transport.call(target, encodeJson(request), { timeoutMs: TIMEOUT_MS });
     return { name, trust: decodeJson<NodeTrust>(answer) };
   } catch (error) {
     const { code, message } = error as Error & { readonly code?: string };

@@ -56,7 +56,7 @@ export async function joinWithToken(options: JoinOptions): Promise<void> {
   // Save the key first. The token will work only for this key, even if the node stops before it
   // gets the response.
   folder.write("join", JSON.stringify({ token: hash, key } satisfies JoinState));
-  const question = {
+  const joinRequest = {
     secret: token.secret,
     name: nodeName,
     hosts,
@@ -66,7 +66,9 @@ export async function joinWithToken(options: JoinOptions): Promise<void> {
   for (;;) {
     try {
       // During a renewal, two authorities follow the certificate; the first has issued it.
-      const [own, ...authorities] = splitCertificates(await ask(token, JSON.stringify(question)));
+      const [own, ...authorities] = splitCertificates(
+        await ask(token, JSON.stringify(joinRequest)),
+      );
       if (authorities.length === 0) throw new Refusal(`${token.address} sends no certificate`);
       folder.write("key", key);
       folder.write("certificate", `${own}${authorities[0]}`);
@@ -90,7 +92,7 @@ export async function joinWithToken(options: JoinOptions): Promise<void> {
  */
 function ask({ address, authority }: JoinToken, body: string): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<string>();
-  const asked = request(new URL("/join", address), {
+  const outgoing = request(new URL("/join", address), {
     method: "POST",
     headers: { "content-type": "application/json", "content-length": Buffer.byteLength(body) },
     agent: false,
@@ -98,23 +100,23 @@ function ask({ address, authority }: JoinToken, body: string): Promise<string> {
     rejectUnauthorized: false,
     signal: AbortSignal.timeout(ANSWER_MS_MAX),
   });
-  asked.once("socket", (socket) => {
+  outgoing.once("socket", (socket) => {
     socket.once("secureConnect", () => {
-      if (isIssuedBy(socket as TLSSocket, authority)) asked.end(body);
+      if (isIssuedBy(socket as TLSSocket, authority)) outgoing.end(body);
       else {
         const text = `${address} belongs to another cluster than the join token`;
-        asked.destroy(new Refusal(`${text}, or has a new authority. ${NEW_TOKEN}`));
+        outgoing.destroy(new Refusal(`${text}, or has a new authority. ${NEW_TOKEN}`));
       }
     });
   });
-  asked.once("error", reject);
-  asked.once("response", (response) => {
+  outgoing.once("error", reject);
+  outgoing.once("response", (response) => {
     const chunks: Buffer[] = [];
     let bytes = 0;
     response.on("error", reject);
     response.on("data", (chunk: Buffer) => {
       bytes += chunk.length;
-      if (bytes > ANSWER_BYTES_MAX) asked.destroy(new Refusal(`${address} answers too much`));
+      if (bytes > ANSWER_BYTES_MAX) outgoing.destroy(new Refusal(`${address} answers too much`));
       else chunks.push(chunk);
     });
     response.on("end", () => {

@@ -20,15 +20,15 @@ const SOON_MS = 5_000;
 export function watchAuthorityKey(options: KeyWatchOptions): () => void {
   const { scheduler, conditions, intervalMs, isKeyThere } = options;
   const soonMs = Math.min(SOON_MS, intervalMs);
-  let next: ScheduledCall | undefined = scheduler.after(soonMs, () => void look());
-  async function look(): Promise<void> {
+  let next: ScheduledCall | undefined = scheduler.after(soonMs, () => void check());
+  async function check(): Promise<void> {
     // Retry once, since the first request may have timed out because this node stalled.
     const isThere = await isKeyThere()
       .catch(isKeyThere)
       .catch(() => false);
     if (next === undefined) return;
     conditions.replace("AUTHORITY_KEY_MISSING", isThere ? [] : [{}]);
-    next = scheduler.after(isThere ? intervalMs : soonMs, () => void look());
+    next = scheduler.after(isThere ? intervalMs : soonMs, () => void check());
   }
   return () => {
     next?.cancel();

@@ -6,12 +6,12 @@ import { X509Certificate } from "node:crypto";
 import type { Logger } from "#base/logger";
 import type { AccessFolder } from "./access-folder.ts";
 import {
-  type Announcement,
+  type AuthorityAnnouncement,
   findKey,
   generationOf,
   hasIssued,
   readAuthorities,
-  readLater,
+  readNewerAuthorities,
   splitCertificates,
 } from "./authorities.ts";
 
@@ -53,7 +53,7 @@ export interface NodeTrustOptions {
  */
 export async function answerTrust(
   options: NodeTrustOptions,
-  announcement: Announcement | undefined,
+  announcement: AuthorityAnnouncement | undefined,
 ): Promise<NodeTrust> {
   let failure: string | undefined;
   try {
@@ -78,13 +78,16 @@ export async function answerTrust(
   return { trusted, failure };
 }
 
-async function follow(options: NodeTrustOptions, announcement: Announcement): Promise<void> {
+async function follow(
+  options: NodeTrustOptions,
+  announcement: AuthorityAnnouncement,
+): Promise<void> {
   const { folder, logger } = options;
   const before = readAuthorities(folder.read("authority"));
   if (before === undefined) throw new Error(`Cannot read "${folder.pathOf("authority")}"`);
   const certificate = folder.read("certificate") ?? "";
   const own = new X509Certificate(certificate);
-  const later = readLater(before, announcement);
+  const later = readNewerAuthorities(before, announcement);
   if (later !== undefined) {
     // Applying this announcement would lock the node out.
     if (!later.all.some((authority) => hasIssued(authority, own))) {

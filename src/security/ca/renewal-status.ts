@@ -3,7 +3,7 @@ import { type Authorities, authorityName, generationOf, type RenewalStep } from 
 import type { NodeTrust } from "./node-trust.ts";
 
 /** A node's response, or a string that says why it did not respond. */
-export interface NodeAnswer {
+export interface NodeTrustResponse {
   readonly name: string;
   readonly trust: NodeTrust | string;
 }
@@ -27,7 +27,7 @@ export interface RenewalStatus {
 
 export function describeRenewal(
   authorities: Authorities,
-  answers: readonly NodeAnswer[],
+  answers: readonly NodeTrustResponse[],
 ): Omit<RenewalStatus, "ca"> {
   const { step, all, oldest, newest } = authorities;
   const trusted = answers.flatMap(({ trust }) => (typeof trust === "string" ? [] : trust.trusted));

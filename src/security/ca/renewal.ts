@@ -3,7 +3,7 @@ import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { AccessFolder } from "./access-folder.ts";
 
-export interface RenewalOptions {
+export interface CertificateRenewerOptions {
   readonly folder: AccessFolder;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -14,17 +14,17 @@ export interface RenewalOptions {
 
 const HOUR_MS = 3_600_000;
 /** A short-lived certificate is checked this many times during its lifetime. */
-const LOOKS = 30;
+const CHECKS_PER_LIFETIME = 30;
 
 /** Renews the certificate of this node after two thirds of its life. */
-export class Renewal {
-  readonly #options: RenewalOptions;
+export class CertificateRenewer {
+  readonly #options: CertificateRenewerOptions;
   #next: ScheduledCall | undefined;
   #isClosed = false;
 
-  constructor(options: RenewalOptions) {
+  constructor(options: CertificateRenewerOptions) {
     this.#options = options;
-    void this.#look();
+    void this.#check();
   }
 
   close(): void {
@@ -32,7 +32,7 @@ export class Renewal {
     this.#next?.cancel();
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { folder, clock, scheduler, logger } = this.#options;
     let pauseMs = HOUR_MS;
     try {
@@ -40,7 +40,7 @@ export class Renewal {
       if (present === undefined) return;
       const { validFrom, validTo } = new X509Certificate(present);
       const lifeMs = Date.parse(validTo) - Date.parse(validFrom);
-      pauseMs = Math.min(HOUR_MS, lifeMs / LOOKS);
+      pauseMs = Math.min(HOUR_MS, lifeMs / CHECKS_PER_LIFETIME);
       const leftMs = Date.parse(validTo) - clock.nowMs();
       if (leftMs < lifeMs / 3) {
         const renewed = await this.#options.renew(present);
@@ -51,6 +51,6 @@ export class Renewal {
     } catch (error) {
       logger.warn("Cannot renew the certificate of this node yet", { error });
     }
-    if (!this.#isClosed) this.#next = scheduler.after(pauseMs, () => void this.#look());
+    if (!this.#isClosed) this.#next = scheduler.after(pauseMs, () => void this.#check());
   }
 }

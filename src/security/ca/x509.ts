@@ -35,13 +35,13 @@ export interface KeyedCertificate {
 }
 
 /** The period in which a certificate is valid. */
-export interface Validity {
+export interface CertificateValidity {
   readonly fromMs: number;
   readonly untilMs: number;
 }
 
 /** The owner of a certificate that is to be issued. */
-export interface Subject {
+export interface CertificateSubject {
   readonly name: string;
   /** Nodes are servers and clients, tools are clients only. */
   readonly kind: "node" | "tool";
@@ -66,7 +66,7 @@ export function createKey(): string {
 /** Creates the self-signed certificate of an authority. */
 export async function createRoot(
   name: string,
-  { fromMs, untilMs }: Validity,
+  { fromMs, untilMs }: CertificateValidity,
 ): Promise<KeyedCertificate> {
   const key = createKey();
   const keys = await keyPairOf(key);
@@ -110,11 +110,11 @@ export async function readRequest(pem: string): Promise<CertificateRequest | und
 }
 
 /** Issues a certificate for the public key in a request. */
-export async function issue(
+export async function issueCertificate(
   root: KeyedCertificate,
   request: CertificateRequest,
-  { name, kind, hosts, roles = [] }: Subject,
-  validity: Validity,
+  { name, kind, hosts, roles = [] }: CertificateSubject,
+  validity: CertificateValidity,
 ): Promise<string> {
   const names = hosts.map((host) => ({
     type: isIP(host) === 0 ? ("dns" as const) : ("ip" as const),
@@ -139,7 +139,7 @@ export async function issue(
 export async function renew(
   root: KeyedCertificate,
   pem: string,
-  validity: Validity,
+  validity: CertificateValidity,
 ): Promise<string> {
   const { subjectName, publicKey, extensions: before } = new X509Certificate(pem);
   const issuer = await AuthorityKeyIdentifierExtension.create(
@@ -151,7 +151,7 @@ export async function renew(
 
 async function sign(
   root: KeyedCertificate,
-  { fromMs, untilMs }: Validity,
+  { fromMs, untilMs }: CertificateValidity,
   content: Pick<X509CertificateCreateWithKeyParams, "subject" | "publicKey" | "extensions">,
 ): Promise<string> {
   const certificate = await X509CertificateGenerator.create({

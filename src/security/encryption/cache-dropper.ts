@@ -42,7 +42,7 @@ export class CacheDropper {
     keys.onChange(() => {
       const destroyedCount = this.#keys.destroyedScopes.length;
       const nodeIds = [cluster.membership.self.nodeId];
-      if (destroyedCount > 0) void this.#tellAll({ destroyedCount, nodeIds });
+      if (destroyedCount > 0) void this.#dropEverywhere({ destroyedCount, nodeIds });
     });
   }
 
@@ -56,7 +56,7 @@ export class CacheDropper {
     pendingNodes: readonly number[],
   ): Promise<readonly number[]> {
     const all = this.#nodeIds();
-    const silent = await this.#tellAll({
+    const silent = await this.#dropEverywhere({
       destroyedCount: this.#keys.destroyedScopes.indexOf(scope) + 1,
       nodeIds: all.filter((nodeId) => !pendingNodes.includes(nodeId)),
     });
@@ -64,7 +64,7 @@ export class CacheDropper {
   }
 
   /** Drops the caches on all nodes, and resolves with the nodes that did not respond. */
-  async #tellAll(followed: Followed): Promise<readonly number[]> {
+  async #dropEverywhere(followed: Followed): Promise<readonly number[]> {
     const { calls, membership } = this.#cluster;
     this.#drop(followed);
     const others = this.#nodeIds().filter((nodeId) => nodeId !== membership.self.nodeId);
@@ -78,9 +78,9 @@ export class CacheDropper {
 
   /** Drops the caches only once for each node and key, since a drop also aborts running queries. */
   #drop({ destroyedCount, nodeIds }: Followed): void {
-    const news = nodeIds.filter((nodeId) => (this.#counts.get(nodeId) ?? 0) < destroyedCount);
-    if (news.length === 0) return;
-    for (const nodeId of news) this.#counts.set(nodeId, destroyedCount);
+    const advanced = nodeIds.filter((nodeId) => (this.#counts.get(nodeId) ?? 0) < destroyedCount);
+    if (advanced.length === 0) return;
+    for (const nodeId of advanced) this.#counts.set(nodeId, destroyedCount);
     this.#caches.drop((scope) => this.#keys.encryption.problemOf(scope) !== undefined);
   }
 

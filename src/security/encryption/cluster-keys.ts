@@ -16,21 +16,21 @@ import { Encryption } from "./encryption.ts";
 import {
   activateKeys,
   completeReceipt,
-  createKeyBook,
-  type Destruction,
-  decodeKeyBook,
+  createKeyDocument,
+  decodeKeyDocument,
   destroyKey,
-  encodeKeyBook,
+  encodeKeyDocument,
   findDestruction,
-  KEY_BOOK_BYTES_MAX,
+  KEY_DOCUMENT_BYTES_MAX,
   KEY_DOCUMENT_NAME,
-  type KeyBook,
-  ringOf,
+  type KeyDestruction,
+  type KeyDocument,
+  keyRingOf,
   rotateKey,
 } from "./key-book.ts";
 import type { KeySecrets } from "./key-ring.ts";
 import type { MasterKey } from "./master-key.ts";
-import { unknownKeys } from "./problems.ts";
+import { keysUnknownError } from "./problems.ts";
 
 export interface ClusterKeysOptions {
   readonly documents: DocumentStore;
@@ -58,7 +58,7 @@ interface KeyState {
 }
 
 /** The stored keys, which are undefined until the cluster creates them. */
-type Stored = { readonly book: KeyBook | undefined };
+type Stored = { readonly keyDocument: KeyDocument | undefined };
 type Peers = { readonly calls: NodeCalls; readonly membership: Membership };
 
 const STATE_SERVICE = "encryption.state";
@@ -80,7 +80,7 @@ export class ClusterKeys {
   readonly #document: VersionedDocument<Stored>;
   readonly #listeners = new Set<() => void>();
   readonly #activeListeners = new Set<() => void>();
-  #book: KeyBook | undefined;
+  #keyDocument: KeyDocument | undefined;
   #version = 0;
   /**
    * Starts without keys, and so encrypts nothing. The getter withholds it until this node is
@@ -104,19 +104,19 @@ export class ClusterKeys {
       logger,
       format: {
         name: KEY_DOCUMENT_NAME,
-        empty: { book: undefined },
-        bytesMax: KEY_BOOK_BYTES_MAX,
-        encode: ({ book }) => encodeKeyBook(required(book), masters),
+        empty: { keyDocument: undefined },
+        bytesMax: KEY_DOCUMENT_BYTES_MAX,
+        encode: ({ keyDocument }) => encodeKeyDocument(required(keyDocument), masters),
         decode: async (contents) => {
           try {
-            return { book: await decodeKeyBook(contents, masters) };
+            return { keyDocument: await decodeKeyDocument(contents, masters) };
           } catch (error) {
             if (isOpen) options.onFatal(error as Error);
             throw error;
           }
         },
       },
-      onChange: ({ book }, version) => this.#install(book, version),
+      onChange: ({ keyDocument }, version) => this.#install(keyDocument, version),
     });
     this.#opening = this.#document.open().then((isLatest) => {
       isOpen = true;
@@ -151,7 +151,7 @@ export class ClusterKeys {
     conditions.report("START_WAITS", { detail: UNCERTAIN });
     while (!this.#knowsKeys) {
       await sleep(scheduler, SETTLE_MS);
-      if (this.#isClosed) throw unknownKeys();
+      if (this.#isClosed) throw keysUnknownError();
       try {
         await this.#document.refresh();
         this.#isCertain = true;
@@ -171,7 +171,7 @@ export class ClusterKeys {
    *   stored unencrypted
    */
   get encryption(): Encryption {
-    if (!this.#knowsKeys) throw unknownKeys();
+    if (!this.#knowsKeys) throw keysUnknownError();
     return this.#encryption;
   }
 
@@ -180,7 +180,7 @@ export class ClusterKeys {
    * there are no keys.
    */
   get secrets(): KeySecrets | undefined {
-    return this.#book?.secrets;
+    return this.#keyDocument?.secrets;
   }
 
   /**
@@ -188,7 +188,7 @@ export class ClusterKeys {
    * complete.
    */
   get destroyedScopes(): readonly string[] {
-    return this.#book?.destroyed.map(({ scope }) => scope) ?? [];
+    return this.#keyDocument?.destroyed.map(({ scope }) => scope) ?? [];
   }
 
   /**
@@ -203,15 +203,18 @@ export class ClusterKeys {
     this.#activeListeners.add(listener);
   }
 
-  #install(book: KeyBook | undefined, version: number): void {
-    const before = this.#book;
-    this.#book = book;
+  #install(keyDocument: KeyDocument | undefined, version: number): void {
+    const before = this.#keyDocument;
+    this.#keyDocument = keyDocument;
     this.#version = version;
     // A fresh `Encryption` has no destroyed key in memory, and no cached contents of such a key.
-    this.#encryption = new Encryption(book && ringOf(book), book?.isActive === true);
-    const hasChanged = book?.destroyed.length !== before?.destroyed.length;
+    this.#encryption = new Encryption(
+      keyDocument && keyRingOf(keyDocument),
+      keyDocument?.isActive === true,
+    );
+    const hasChanged = keyDocument?.destroyed.length !== before?.destroyed.length;
     if (hasChanged) for (const listener of this.#listeners) listener();
-    if (book?.isActive && !before?.isActive)
+    if (keyDocument?.isActive && !before?.isActive)
       for (const listener of this.#activeListeners) listener();
   }
 
@@ -233,14 +236,16 @@ export class ClusterKeys {
   }
 
   report(): KeyReport {
-    const book = this.#book;
-    if (book === undefined) return { state: "waiting", reason: this.#reason };
-    const { secrets: _, isActive, formerMasterKey, ...facts } = book;
-    const destroying = book.destroyed.filter(({ isDraft }) => isDraft).map(({ scope }) => scope);
+    const keyDocument = this.#keyDocument;
+    if (keyDocument === undefined) return { state: "waiting", reason: this.#reason };
+    const { secrets: _, isActive, formerMasterKey, ...fields } = keyDocument;
+    const destroying = keyDocument.destroyed
+      .filter(({ isDraft }) => isDraft)
+      .map(({ scope }) => scope);
     return {
-      ...facts,
-      masterKey: formerMasterKey ?? book.masterKey,
-      destroyed: book.destroyed.filter(({ isDraft }) => !isDraft),
+      ...fields,
+      masterKey: formerMasterKey ?? keyDocument.masterKey,
+      destroyed: keyDocument.destroyed.filter(({ isDraft }) => !isDraft),
       ...(destroying.length > 0 && { destroying }),
       state: isActive ? "active" : "waiting",
       reason: this.#reason ?? (formerMasterKey && "the backups lack it"),
@@ -249,15 +254,15 @@ export class ClusterKeys {
 
   /** @throws ServerError `KEYS_NOT_CHANGED` */
   requireActive(): void {
-    active({ book: this.#book });
+    active({ keyDocument: this.#keyDocument });
   }
 
   /** @throws ServerError `KEY_DESTROYED`, `KEYS_NOT_CHANGED`, `INVALID_ARGUMENT` */
   async rotate(scope: string | undefined): Promise<{ readonly rotations: number }> {
     const name = scope === undefined ? "" : checked(scope);
     return this.#document.change((stored) => {
-      const book = rotateKey(active(stored), name);
-      return { content: { book }, result: { rotations: book.rotations[name] ?? 0 } };
+      const keyDocument = rotateKey(active(stored), name);
+      return { content: { keyDocument }, result: { rotations: keyDocument.rotations[name] ?? 0 } };
     });
   }
 
@@ -276,8 +281,8 @@ export class ClusterKeys {
     const name = checked(scope);
     const { membership } = this.#peers as Peers;
     const nowMs = this.#options.clock.nowMs();
-    const { isDraft } = await this.#changeReceipt(name, (book) =>
-      destroyKey(book, name, membership, nowMs),
+    const { isDraft } = await this.#changeReceipt(name, (keyDocument) =>
+      destroyKey(keyDocument, name, membership, nowMs),
     );
     const [pendingNodes, copies] = await Promise.all([
       this.#nodesBehind().then(dropCaches),
@@ -286,18 +291,18 @@ export class ClusterKeys {
     requireCopiesCurrent(copies, `The key of "${name}" is destroyed`);
     const nodes = pendingNodes.map((nodeId) => `node ${nodeId}, which has not confirmed it`);
     const notReached = [...copies.notReached, ...nodes];
-    const signed = await this.#changeReceipt(name, (book) =>
-      completeReceipt(book, name, notReached),
+    const signed = await this.#changeReceipt(name, (keyDocument) =>
+      completeReceipt(keyDocument, name, notReached),
     );
     return { ...signed, pendingNodes };
   }
 
-  #changeReceipt(scope: string, change: (book: KeyBook) => KeyBook) {
+  #changeReceipt(scope: string, change: (keyDocument: KeyDocument) => KeyDocument) {
     return this.#document.change((stored) => {
-      const book = change(active(stored));
-      const found = findDestruction(book, scope) as Destruction;
-      const result = { ...found, publicKey: book.publicKey };
-      return { content: book === stored.book ? stored : { book }, result };
+      const keyDocument = change(active(stored));
+      const found = findDestruction(keyDocument, scope) as KeyDestruction;
+      const result = { ...found, publicKey: keyDocument.publicKey };
+      return { content: keyDocument === stored.keyDocument ? stored : { keyDocument }, result };
     });
   }
 
@@ -355,15 +360,15 @@ export class ClusterKeys {
   async #nextStep(): Promise<"done" | "changed" | { readonly waitsFor: string }> {
     const { masters, clock, format, documents } = this.#options;
     const { id } = masters[0] as MasterKey;
-    const book = this.#book;
-    if (book?.isActive && book.masterKey === id) {
-      return book.formerMasterKey === undefined ? "done" : this.#finishMasterKey(id);
+    const keyDocument = this.#keyDocument;
+    if (keyDocument?.isActive && keyDocument.masterKey === id) {
+      return keyDocument.formerMasterKey === undefined ? "done" : this.#finishMasterKey(id);
     }
     if (!allows(format(), "sealed-contents")) {
       return { waitsFor: 'all nodes have this version; then run "stet cluster finish-upgrade"' };
     }
     const version = this.#version;
-    const isReading = book !== undefined && !book.isActive;
+    const isReading = keyDocument !== undefined && !keyDocument.isActive;
     const others = await this.#nodesUnlike((state) =>
       isReading ? state.version >= version : state.masters.includes(id),
     );
@@ -373,8 +378,16 @@ export class ClusterKeys {
     }
     const isFromStart = (await documents.getLatest(SCHEMA_DOCUMENT_NAME)) === undefined;
     await this.#document.change((stored) => {
-      const next = nextBook(stored.book, { before: book, id, isFromStart, nowMs: clock.nowMs() });
-      return { content: next === stored.book ? stored : { book: next }, result: undefined };
+      const next = nextKeyDocument(stored.keyDocument, {
+        before: keyDocument,
+        id,
+        isFromStart,
+        nowMs: clock.nowMs(),
+      });
+      return {
+        content: next === stored.keyDocument ? stored : { keyDocument: next },
+        result: undefined,
+      };
     });
     return "changed";
   }
@@ -384,9 +397,11 @@ export class ClusterKeys {
     const { pending } = await this.#follow({ looksOnce: true });
     if (pending.length > 0) return { waitsFor: `these backups lack it: ${pending.join(", ")}` };
     await this.#document.change((stored) => {
-      const book = active(stored);
-      const isWaiting = book.masterKey === id && book.formerMasterKey !== undefined;
-      const content = isWaiting ? { book: { ...book, formerMasterKey: undefined } } : stored;
+      const keyDocument = active(stored);
+      const isWaiting = keyDocument.masterKey === id && keyDocument.formerMasterKey !== undefined;
+      const content = isWaiting
+        ? { keyDocument: { ...keyDocument, formerMasterKey: undefined } }
+        : stored;
       return { content, result: undefined };
     });
     return "changed";
@@ -411,21 +426,21 @@ export class ClusterKeys {
  * Returns the keys after the next step (create, activate or change the master key), unless another
  * node has already taken it.
  */
-function nextBook(
-  present: KeyBook | undefined,
+function nextKeyDocument(
+  present: KeyDocument | undefined,
   {
     before,
     id,
     isFromStart,
     nowMs,
   }: {
-    readonly before: KeyBook | undefined;
+    readonly before: KeyDocument | undefined;
     readonly id: string;
     readonly isFromStart: boolean;
     readonly nowMs: number;
   },
-): KeyBook | undefined {
-  if (present === undefined) return createKeyBook(id, nowMs);
+): KeyDocument | undefined {
+  if (present === undefined) return createKeyDocument(id, nowMs);
   if (before === undefined) return present;
   if (!before.isActive) return present.isActive ? present : activateKeys(present, isFromStart);
   if (present.masterKey === id) return present;
@@ -433,13 +448,13 @@ function nextBook(
   return { ...present, masterKey: id, formerMasterKey };
 }
 
-function required(book: KeyBook | undefined): KeyBook {
-  return assertPresent(book, "keys are never removed as a whole");
+function required(keyDocument: KeyDocument | undefined): KeyDocument {
+  return assertPresent(keyDocument, "keys are never removed as a whole");
 }
 
 /** @throws ServerError `KEYS_NOT_CHANGED` */
-function active({ book }: Stored): KeyBook {
-  if (book?.isActive) return book;
+function active({ keyDocument }: Stored): KeyDocument {
+  if (keyDocument?.isActive) return keyDocument;
   const text = "Nothing is encrypted yet: stet keys list shows what is missing";
   throw new ServerError("KEYS_NOT_CHANGED", text);
 }

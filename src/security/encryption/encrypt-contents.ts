@@ -24,7 +24,7 @@ import {
 import { withValue } from "#core/records/journal-command";
 import type { Encryptor } from "./encryptor.ts";
 import { type ContentChange, changeContents } from "./message-contents.ts";
-import { lostKey } from "./problems.ts";
+import { keyDestroyedError } from "./problems.ts";
 
 /** Encrypts with the key of one scope. */
 export class ContentEncryptor {
@@ -116,7 +116,7 @@ export class ContentEncryptor {
     const { address, action } = request;
     const isUsable = action.kind === "delete" || this.#encryptor.hasKey(address.scope);
     if (isUsable) return this.streamRequest(request);
-    const { status, message } = lostKey(address.scope);
+    const { status, message } = keyDestroyedError(address.scope);
     return { kind: "answered", result: { kind: "failure", failure: failureOf(status, message) } };
   }
 
@@ -180,17 +180,17 @@ export class ContentEncryptor {
     event: AttemptEvent & { readonly kind: "command" },
     change: ContentChange,
   ): AttemptEvent {
-    const { type, command: asked } = event;
+    const { type, command: unencrypted } = event;
     const { body, value, failure } = changeContents(type, event.body, change);
-    let command = asked;
+    let command = unencrypted;
     if (value !== undefined) command = withValue(command, value);
     else if (failure !== undefined && "result" in command) {
       command = { ...command, result: { kind: "failure", failure } } as JournalCommand;
     }
     if (command.kind === "built-in")
       command = { ...command, request: this.#builtIn(command.request) };
-    if ("call" in command && "call" in asked) {
-      const { call } = asked;
+    if ("call" in command && "call" in unencrypted) {
+      const { call } = unencrypted;
       // An event without a scope uses its sender's key, and so is lost if that key is destroyed.
       const { scope = isEventService(call.target.service) ? this.#scope : undefined } = call.target;
       const callee =

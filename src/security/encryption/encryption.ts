@@ -7,7 +7,7 @@ import { decryptedState } from "./decrypted-state.ts";
 import { ContentEncryptor } from "./encrypt-contents.ts";
 import { Encryptor } from "./encryptor.ts";
 import type { KeyRing } from "./key-ring.ts";
-import { lostKey } from "./problems.ts";
+import { keyDestroyedError } from "./problems.ts";
 
 /** Encrypts and decrypts contents for the partitions, with the cluster's current keys. */
 export class Encryption {
@@ -50,7 +50,7 @@ export class Encryption {
    * Returns the reason why a scope's data can be neither read nor written, or undefined if it can.
    */
   problemOf(scope: string | undefined): ServerError | undefined {
-    return this.#encryptor.hasKey(scope) ? undefined : lostKey(scope);
+    return this.#encryptor.hasKey(scope) ? undefined : keyDestroyedError(scope);
   }
 
   /** @throws ServerError `KEY_DESTROYED` */

@@ -21,7 +21,7 @@ import {
   withDueMember,
 } from "#core/model/index";
 import { KEY_NUMBER_BYTES, type KeyRing } from "./key-ring.ts";
-import { lostKey, unknownKeys, unreadable } from "./problems.ts";
+import { damagedDataError, keyDestroyedError, keysUnknownError } from "./problems.ts";
 
 const CIPHER = "aes-256-gcm";
 /**
@@ -138,7 +138,7 @@ export class Encryptor {
     const encrypted = noted?.encrypted ?? bytes;
     const plain = this.#tryToDecrypt(encrypted, wanted);
     if (plain !== undefined) return noted === undefined ? plain : withDueMember(plain, noted);
-    if (this.#isAllEncrypted || this.#scopeOf(encrypted) !== undefined) throw unreadable();
+    if (this.#isAllEncrypted || this.#scopeOf(encrypted) !== undefined) throw damagedDataError();
     return bytes;
   }
 
@@ -193,7 +193,7 @@ export class Encryptor {
   decryptSecret(purpose: string, encrypted: string): string {
     const plain = this.#tryToDecrypt(Buffer.from(encrypted, "base64url"), ENCRYPTED_KINDS.secret);
     const [found, text = ""] = plain ? (JSON.parse(decoder.decode(plain)) as string[]) : [];
-    if (found !== purpose) throw unreadable();
+    if (found !== purpose) throw damagedDataError();
     return text;
   }
 
@@ -217,13 +217,13 @@ export class Encryptor {
   }
 
   #requireKeys(): KeyRing {
-    if (this.#keys === undefined) throw unknownKeys();
+    if (this.#keys === undefined) throw keysUnknownError();
     return this.#keys;
   }
 
   #decipher(encrypted: Buffer): Uint8Array | undefined {
     const key = this.#requireKeys().ofNumber(encrypted.subarray(ENCRYPTED_MARK_BYTES, HEAD_BYTES));
-    if (key === undefined) throw lostKey();
+    if (key === undefined) throw keyDestroyedError();
     const tagStart = encrypted.length - TAG_BYTES;
     if (tagStart - NONCE_END <= SHORT_BYTES_MAX) return decryptShort(key.chacha, encrypted);
     const cipher = createDecipheriv(CIPHER, key.aes, encrypted.subarray(HEAD_BYTES, NONCE_END));
@@ -250,9 +250,9 @@ export class Encryptor {
     const count = this.#count++;
     const nonce = this.#nonce;
     for (let i = 0; i < 4; i++) nonce[SESSION_BYTES + i] = count >>> (24 - 8 * i);
-    const place = count % RECENT_COUNT;
-    this.#recent[place] = plain;
-    this.#recentEncrypted[place] = plain && encrypted;
+    const slot = count % RECENT_COUNT;
+    this.#recent[slot] = plain;
+    this.#recentEncrypted[slot] = plain && encrypted;
     return nonce;
   }
 
@@ -263,15 +263,15 @@ export class Encryptor {
   #findRecent(encrypted: Uint8Array): Uint8Array | undefined {
     let count = 0;
     for (let i = NONCE_END - 4; i < NONCE_END; i++) count = count * 256 + (encrypted[i] as number);
-    const place = count % RECENT_COUNT;
-    const known = this.#recentEncrypted[place];
+    const slot = count % RECENT_COUNT;
+    const known = this.#recentEncrypted[slot];
     const { length } = encrypted;
     if (known?.length !== length) return undefined;
     let difference = (known[KIND_BYTE] as number) ^ (encrypted[KIND_BYTE] as number);
     for (let i = length - TAG_BYTES; i < length; i++) {
       difference |= (known[i] as number) ^ (encrypted[i] as number);
     }
-    return difference === 0 ? this.#recent[place] : undefined;
+    return difference === 0 ? this.#recent[slot] : undefined;
   }
 }
 

@@ -8,7 +8,7 @@ import { KeyTree } from "./key-tree.ts";
 import { decrypt, encrypt, type MasterKey } from "./master-key.ts";
 
 /** A signed receipt that proves that a key was destroyed. */
-export interface Destruction extends SignedReceipt {
+export interface KeyDestruction extends SignedReceipt {
   /**
    * Set while the backups may still have the key, so that the receipt is not handed out. A draft is
    * signed anyway, since nodes of earlier versions ignore this flag and hand out what is stored.
@@ -17,7 +17,7 @@ export interface Destruction extends SignedReceipt {
 }
 
 /** The keys of a cluster. */
-export interface KeyBook {
+export interface KeyDocument {
   readonly sinceMs: number;
   /** Whether contents are encrypted, which begins once all nodes have the keys. */
   readonly isActive: boolean;
@@ -27,7 +27,7 @@ export interface KeyBook {
   readonly formerMasterKey?: string | undefined;
   /** The number of key rotations for each scope. `""` stands for calls without a scope. */
   readonly rotations: Readonly<Record<string, number>>;
-  readonly destroyed: readonly Destruction[];
+  readonly destroyed: readonly KeyDestruction[];
   /** The public key for verifying receipts, as PEM. */
   readonly publicKey: string;
   readonly secrets: KeySecrets;
@@ -37,7 +37,7 @@ export interface KeyBook {
  * The name of the key document. Documents with this prefix are included in the cluster's backups.
  */
 export const KEY_DOCUMENT_NAME = "schema/keys";
-export const KEY_BOOK_BYTES_MAX = 8 * 1024 * 1024;
+export const KEY_DOCUMENT_BYTES_MAX = 8 * 1024 * 1024;
 /**
  * The most scopes whose keys can be destroyed. Each destruction adds about 7 KB to the document.
  */
@@ -81,7 +81,7 @@ const documentSchema = z.object({
 });
 
 /** Makes the keys of a cluster that had none. */
-export function createKeyBook(masterKey: string, nowMs: number): KeyBook {
+export function createKeyDocument(masterKey: string, nowMs: number): KeyDocument {
   const { publicKey, privateKey } = generateKeyPairSync("ed25519");
   return {
     sinceMs: nowMs,
@@ -103,31 +103,31 @@ export function createKeyBook(masterKey: string, nowMs: number): KeyBook {
  *
  * @param isFromStart whether no deployment was registered before the cluster began to encrypt
  */
-export function activateKeys(book: KeyBook, isFromStart: boolean): KeyBook {
-  return { ...book, isActive: true, secrets: { ...book.secrets, isFromStart } };
+export function activateKeys(document: KeyDocument, isFromStart: boolean): KeyDocument {
+  return { ...document, isActive: true, secrets: { ...document.secrets, isFromStart } };
 }
 
 /** @param masters must include the master key that the document names */
-export async function encodeKeyBook(
-  { secrets, ...facts }: KeyBook,
+export async function encodeKeyDocument(
+  { secrets, ...fields }: KeyDocument,
   masters: readonly MasterKey[],
 ): Promise<Uint8Array> {
   const key = randomBytes(32);
-  const wrappedKey = await masterOf(masters, facts.masterKey).wrap(key);
+  const wrappedKey = await masterOf(masters, fields.masterKey).wrap(key);
   const locked = encrypt(key, Buffer.from(JSON.stringify(secrets))).toString("base64");
-  return Buffer.from(JSON.stringify({ version: 1, ...facts, wrappedKey, secrets: locked }));
+  return Buffer.from(JSON.stringify({ version: 1, ...fields, wrappedKey, secrets: locked }));
 }
 
 /** Decodes and decrypts the key document. Rejects if this node lacks its master key. */
-export async function decodeKeyBook(
+export async function decodeKeyDocument(
   contents: Uint8Array,
   masters: readonly MasterKey[],
-): Promise<KeyBook> {
+): Promise<KeyDocument> {
   const text = Buffer.from(contents).toString();
-  const { version, wrappedKey, secrets, ...facts } = documentSchema.parse(JSON.parse(text));
-  const key = await masterOf(masters, facts.masterKey).unwrap(wrappedKey);
+  const { version, wrappedKey, secrets, ...fields } = documentSchema.parse(JSON.parse(text));
+  const key = await masterOf(masters, fields.masterKey).unwrap(wrappedKey);
   const decrypted = decrypt(key, Buffer.from(secrets, "base64"));
-  return { ...facts, secrets: JSON.parse(decrypted.toString()) as KeySecrets };
+  return { ...fields, secrets: JSON.parse(decrypted.toString()) as KeySecrets };
 }
 
 function masterOf(masters: readonly MasterKey[], id: string): MasterKey {
@@ -140,7 +140,7 @@ function masterOf(masters: readonly MasterKey[], id: string): MasterKey {
   );
 }
 
-export function ringOf({ secrets, rotations }: KeyBook): KeyRing {
+export function keyRingOf({ secrets, rotations }: KeyDocument): KeyRing {
   return new KeyRing(secrets, new Map(Object.entries(rotations)));
 }
 
@@ -149,17 +149,18 @@ export function ringOf({ secrets, rotations }: KeyBook): KeyRing {
  *
  * @throws ServerError `KEY_DESTROYED`, `KEYS_NOT_CHANGED`
  */
-export function rotateKey(book: KeyBook, scope: string): KeyBook {
-  if (findDestruction(book, scope) !== undefined) {
+export function rotateKey(document: KeyDocument, scope: string): KeyDocument {
+  if (findDestruction(document, scope) !== undefined) {
     throw new ServerError("KEY_DESTROYED", `The key of scope "${scope}" was destroyed`);
   }
-  const before = book.rotations[scope];
-  const isFull = before === undefined && Object.keys(book.rotations).length >= ROTATED_SCOPES_MAX;
+  const before = document.rotations[scope];
+  const isFull =
+    before === undefined && Object.keys(document.rotations).length >= ROTATED_SCOPES_MAX;
   if (isFull || before === ROTATIONS_MAX) {
     const limit = isFull ? `${ROTATED_SCOPES_MAX} scopes have` : `This scope has ${ROTATIONS_MAX}`;
     throw new ServerError("KEYS_NOT_CHANGED", `${limit} rotated keys, and there can be no more`);
   }
-  return { ...book, rotations: { ...book.rotations, [scope]: (before ?? 0) + 1 } };
+  return { ...document, rotations: { ...document.rotations, [scope]: (before ?? 0) + 1 } };
 }
 
 /** The cluster that owns the keys, as receipts name it. */
@@ -174,17 +175,17 @@ export interface KeyOwner {
  * @throws ServerError `KEYS_NOT_CHANGED`
  */
 export function destroyKey(
-  book: KeyBook,
+  document: KeyDocument,
   scope: string,
   { clusterName, clusterFingerprint }: KeyOwner,
   nowMs: number,
-): KeyBook {
-  if (findDestruction(book, scope) !== undefined) return book;
-  if (book.destroyed.length >= DESTROYED_MAX) {
+): KeyDocument {
+  if (findDestruction(document, scope) !== undefined) return document;
+  if (document.destroyed.length >= DESTROYED_MAX) {
     const text = `The keys of ${DESTROYED_MAX} scopes were destroyed, and there can be no more`;
     throw new ServerError("KEYS_NOT_CHANGED", text);
   }
-  const leaf = ringOf(book).leafOf(scope);
+  const leaf = keyRingOf(document).leafOf(scope);
   const receipt = JSON.stringify({
     statement: "The key of this scope was destroyed. Data encrypted with it cannot be read.",
     scope,
@@ -192,15 +193,15 @@ export function destroyKey(
     destroyed_at: new Date(nowMs).toISOString(),
     cluster: clusterName,
     cluster_fingerprint: clusterFingerprint.toString(),
-    master_key: book.masterKey,
+    master_key: document.masterKey,
   });
-  const { [scope]: _, ...rotations } = book.rotations;
-  const tree = KeyTree.load(book.secrets.tree).without(leaf).store();
+  const { [scope]: _, ...rotations } = document.rotations;
+  const tree = KeyTree.load(document.secrets.tree).without(leaf).store();
   return {
-    ...book,
+    ...document,
     rotations,
-    destroyed: [...book.destroyed, { ...signed(book, scope, receipt), isDraft: true }],
-    secrets: { ...book.secrets, tree },
+    destroyed: [...document.destroyed, { ...signed(document, scope, receipt), isDraft: true }],
+    secrets: { ...document.secrets, tree },
   };
 }
 
@@ -210,18 +211,25 @@ export function destroyKey(
  * @param notReached the backups and nodes that may still have the key
  */
 export function completeReceipt(
-  book: KeyBook,
+  document: KeyDocument,
   scope: string,
   notReached: readonly string[],
-): KeyBook {
-  const found = findDestruction(book, scope);
-  if (found?.isDraft !== true) return book;
-  const facts = { ...JSON.parse(found.receipt), not_reached: notReached, not_covered: NOT_COVERED };
-  const complete = signed(book, scope, JSON.stringify(facts));
-  return { ...book, destroyed: book.destroyed.map((each) => (each === found ? complete : each)) };
+): KeyDocument {
+  const found = findDestruction(document, scope);
+  if (found?.isDraft !== true) return document;
+  const fields = {
+    ...JSON.parse(found.receipt),
+    not_reached: notReached,
+    not_covered: NOT_COVERED,
+  };
+  const complete = signed(document, scope, JSON.stringify(fields));
+  return {
+    ...document,
+    destroyed: document.destroyed.map((each) => (each === found ? complete : each)),
+  };
 }
 
-function signed({ secrets }: KeyBook, scope: string, receipt: string): Destruction {
+function signed({ secrets }: KeyDocument, scope: string, receipt: string): KeyDestruction {
   const key = Buffer.from(secrets.signing, "base64");
   const signingKey = createPrivateKey({ key, type: "pkcs8", format: "der" });
   return {
@@ -231,6 +239,9 @@ function signed({ secrets }: KeyBook, scope: string, receipt: string): Destructi
   };
 }
 
-export function findDestruction({ destroyed }: KeyBook, scope: string): Destruction | undefined {
+export function findDestruction(
+  { destroyed }: KeyDocument,
+  scope: string,
+): KeyDestruction | undefined {
   return destroyed.find((each) => each.scope === scope);
 }

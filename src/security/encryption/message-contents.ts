@@ -39,8 +39,8 @@ export function changeContents(
   body: Uint8Array,
   change: ContentChange,
 ): ChangedMessage {
-  const places = contentTagsOf(type);
-  if (places === undefined) return { body, value: undefined, failure: undefined };
+  const fields = contentTagsOf(type);
+  if (fields === undefined) return { body, value: undefined, failure: undefined };
   const reader = new ByteReader(body);
   writer.cutTo(0);
   let copiedTo = 0;
@@ -49,8 +49,8 @@ export function changeContents(
   while (reader.hasMore) {
     const start = reader.position;
     const tag = reader.readTag();
-    if (tag === places.value || tag === places.bytes) {
-      const isRaw = tag === places.bytes;
+    if (tag === fields.value || tag === fields.bytes) {
+      const isRaw = tag === fields.bytes;
       const content = change.value(isRaw ? reader.readBytes() : readValue(reader));
       writer.writeRaw(body.subarray(copiedTo, start));
       if (isRaw) writer.bytesField(tag, content);
@@ -59,12 +59,12 @@ export function changeContents(
         writeValue(writer, content);
       }
       value = { end: writer.length, length: content.length };
-    } else if (tag === places.failure) {
+    } else if (tag === fields.failure) {
       failure = change.failure(readFailure(reader));
       writer.writeRaw(body.subarray(copiedTo, start));
       writer.varintField(tag, failureSize(failure));
       writeFailure(writer, failure);
-    } else if (tag === places.header) {
+    } else if (tag === fields.header) {
       const header = change.header(readStringPair(reader));
       writer.writeRaw(body.subarray(copiedTo, start));
       writeStringPair(writer, tag, header);

@@ -1,6 +1,6 @@
 import { ServerError } from "#core/errors/index";
 
-export function lostKey(scope?: string): ServerError {
+export function keyDestroyedError(scope?: string): ServerError {
   const whose = scope === undefined ? "The key of this data" : `The key of scope "${scope}"`;
   return new ServerError("KEY_DESTROYED", `${whose} was destroyed: nobody can read its data`);
 }
@@ -9,11 +9,11 @@ export function lostKey(scope?: string): ServerError {
  * The error for a node that has not read the keys. They come with the metadata, which may briefly
  * have no leader.
  */
-export function unknownKeys(): ServerError {
+export function keysUnknownError(): ServerError {
   return new ServerError("KEYS_UNKNOWN", "This node has not read the keys of the cluster yet");
 }
 
-export function unreadable(): ServerError {
+export function damagedDataError(): ServerError {
   const text = "Encrypted data is damaged, and cannot be read";
   return new ServerError("SEALED_DATA_DAMAGED", text);
 }

@@ -4,7 +4,7 @@ import { type Claims, describeClaim, valuesOf } from "./claims.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
 
 /** The audience settings that a token must match. */
-export type Addressee = Pick<ProviderSettings, "audiences" | "audienceClaim">;
+export type AudienceSettings = Pick<ProviderSettings, "audiences" | "audienceClaim">;
 
 /**
  * Removes a trailing slash. Providers differ in whether their issuer has one, and users overlook
@@ -15,24 +15,30 @@ export function withoutSlash(issuer: string): string {
 }
 
 /** Returns the accepted values of `iss` for an issuer. Some of Google's tokens omit the scheme. */
-export function spellingsOf(issuer: string): string[] {
+export function issuerSpellingsOf(issuer: string): string[] {
   return [issuer, issuer.replace(/^https?:\/\//, "")];
 }
 
-export function isFrom({ iss }: Claims, issuer: string): boolean {
-  return typeof iss === "string" && spellingsOf(withoutSlash(issuer)).includes(withoutSlash(iss));
+export function isFromIssuer({ iss }: Claims, issuer: string): boolean {
+  return (
+    typeof iss === "string" && issuerSpellingsOf(withoutSlash(issuer)).includes(withoutSlash(iss))
+  );
 }
 
-export function isFor(claims: Claims, addressee: Addressee): boolean {
-  const path = audienceClaimOf(claims, addressee);
+export function isForAudience(claims: Claims, audience: AudienceSettings): boolean {
+  const path = audienceClaimOf(claims, audience);
   // Only strings count in `aud`, as the standard says.
   const given = path === "aud" ? [claims["aud"]].flat() : valuesOf(claims, path);
-  return addressee.audiences.some((each) => given.includes(each));
+  return audience.audiences.some((each) => given.includes(each));
 }
 
-export function forOthers(claims: Claims, addressee: Addressee, title: string): ServerError {
-  const path = audienceClaimOf(claims, addressee);
-  const text = `This token is not for ${addressee.audiences.join(" or ")}`;
+export function wrongAudienceError(
+  claims: Claims,
+  audience: AudienceSettings,
+  title: string,
+): ServerError {
+  const path = audienceClaimOf(claims, audience);
+  const text = `This token is not for ${audience.audiences.join(" or ")}`;
   const advice =
     path === "aud" && claims["aud"] === undefined
       ? ". If another claim names the application, such as client_id, set audience-claim"
@@ -45,6 +51,6 @@ export function forOthers(claims: Claims, addressee: Addressee, title: string): 
  * Returns the claim that names the audience. If a token has `aud`, that claim counts, whichever
  * client requested the token.
  */
-function audienceClaimOf(claims: Claims, { audienceClaim = "aud" }: Addressee): string {
+function audienceClaimOf(claims: Claims, { audienceClaim = "aud" }: AudienceSettings): string {
   return claims["aud"] === undefined ? audienceClaim : "aud";
 }

@@ -3,7 +3,7 @@ import { type AuthorizationServer, type ClientAuth, ClientSecretPost } from "oau
 import type { ProviderSettings } from "./provider-settings.ts";
 
 /** Returns the method by which the cluster sends its client secret to a provider. */
-export function proofWith(
+export function clientAuthWith(
   secret: string,
   server: AuthorizationServer,
   method: ProviderSettings["clientAuthMethod"],

@@ -3,7 +3,13 @@ import type { AuthorizationServer } from "oauth4webapi";
 import type { Clock } from "#base/clock";
 import type { Conditions } from "#core/conditions/condition-table";
 import { ServerError } from "#core/errors/index";
-import { type Addressee, forOthers, isFor, spellingsOf, withoutSlash } from "./addressee.ts";
+import {
+  type AudienceSettings,
+  isForAudience,
+  issuerSpellingsOf,
+  withoutSlash,
+  wrongAudienceError,
+} from "./addressee.ts";
 import { describeClaim, quote } from "./claims.ts";
 import type { ProviderFetch } from "./provider-fetch.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
@@ -16,7 +22,7 @@ export interface IdentityProviderOptions {
 }
 
 /** A provider's discovery document and signing keys. */
-export interface ProviderFacts {
+export interface ProviderMetadata {
   readonly server: AuthorizationServer;
   readonly keys: SigningKeys;
   readonly readAtMs: number;
@@ -57,10 +63,10 @@ const TYPES = /^(application\/)?((at\+)?jwt|jose|jws)$/i;
 export class IdentityProvider {
   readonly settings: ProviderSettings;
   readonly #options: IdentityProviderOptions;
-  #facts: ProviderFacts | undefined;
+  #metadata: ProviderMetadata | undefined;
   /** The reason why the last refresh failed. */
   #failure: string | undefined;
-  #look: Promise<void> | undefined;
+  #refreshing: Promise<void> | undefined;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: IdentityProviderOptions) {
@@ -70,15 +76,15 @@ export class IdentityProvider {
 
   /** Returns the current keys. Starts a background refresh if they are missing or stale. */
   presentKeys(): SigningKeys | undefined {
-    if (this.#ageMs() > FRESH_MS) void this.#lookAgain();
-    return this.#ageMs() > KEPT_MS ? undefined : this.#facts?.keys;
+    if (this.#ageMs() > FRESH_MS) void this.#refresh();
+    return this.#ageMs() > KEPT_MS ? undefined : this.#metadata?.keys;
   }
 
   /** @throws ServerError `PROVIDER_UNAVAILABLE` */
-  async facts(): Promise<ProviderFacts> {
-    if (this.presentKeys() === undefined) await this.#lookAgain();
-    if (this.presentKeys() === undefined || this.#facts === undefined) throw this.#unavailable();
-    return this.#facts;
+  async metadata(): Promise<ProviderMetadata> {
+    if (this.presentKeys() === undefined) await this.#refresh();
+    if (this.presentKeys() === undefined || this.#metadata === undefined) throw this.#unavailable();
+    return this.#metadata;
   }
 
   /**
@@ -86,34 +92,35 @@ export class IdentityProvider {
    *
    * @throws ServerError `PROVIDER_UNAVAILABLE`, or one of `TOKEN_…`
    */
-  async verify(token: string, addressee: Addressee = this.settings): Promise<JWTPayload> {
+  async verify(token: string, audience: AudienceSettings = this.settings): Promise<JWTPayload> {
     try {
-      return await this.#verifyWith(await this.facts(), token, addressee);
+      return await this.#verifyWith(await this.metadata(), token, audience);
     } catch (error) {
-      if (!(error instanceof errors.JWKSNoMatchingKey)) throw this.#refusal(error, addressee);
+      if (!(error instanceof errors.JWKSNoMatchingKey)) throw this.#refusal(error, audience);
     }
-    await this.#lookAgain();
+    await this.#refresh();
     if (this.#failure !== undefined) throw this.#unavailable();
     try {
-      return await this.#verifyWith(await this.facts(), token, addressee);
+      return await this.#verifyWith(await this.metadata(), token, audience);
     } catch (error) {
-      throw this.#refusal(error, addressee);
+      throw this.#refusal(error, audience);
     }
   }
 
   async #verifyWith(
-    { server, keys }: ProviderFacts,
+    { server, keys }: ProviderMetadata,
     token: string,
-    addressee: Addressee,
+    audience: AudienceSettings,
   ): Promise<JWTPayload> {
     const { payload, protectedHeader } = await jwtVerify(token, keys.find, {
-      issuer: spellingsOf(server.issuer),
+      issuer: issuerSpellingsOf(server.issuer),
       algorithms: [...keys.algorithms],
       requiredClaims: ["exp"],
       clockTolerance: SKEW_SECONDS,
       currentDate: new Date(this.#options.clock.nowMs()),
     });
-    if (!isFor(payload, addressee)) throw forOthers(payload, addressee, this.settings.title);
+    if (!isForAudience(payload, audience))
+      throw wrongAudienceError(payload, audience, this.settings.title);
     // A logout token has the same issuer and audience, and must not authenticate a caller.
     if (payload["events"] !== undefined) {
       throw new errors.JWTInvalid("it has the claim events, so it only tells of an event");
@@ -125,13 +132,14 @@ export class IdentityProvider {
     return payload;
   }
 
-  #refusal(error: unknown, addressee: Addressee): ServerError {
+  #refusal(error: unknown, audience: AudienceSettings): ServerError {
     if (error instanceof ServerError) return error;
     const { title } = this.settings;
     const options = { cause: error };
     if (error instanceof errors.JWTExpired) {
       // Report a wrong audience first, since a fresh token of the same kind would not help.
-      if (!isFor(error.payload, addressee)) return forOthers(error.payload, addressee, title);
+      if (!isForAudience(error.payload, audience))
+        return wrongAudienceError(error.payload, audience, title);
       const endedAt = new Date(Number(error.payload.exp) * 1_000).toISOString();
       return new ServerError("TOKEN_EXPIRED", `This token of ${title} expired at ${endedAt}`);
     }
@@ -156,19 +164,21 @@ export class IdentityProvider {
   }
 
   #ageMs(): number {
-    return this.#options.clock.monotonicMs() - (this.#facts?.readAtMs ?? Number.NEGATIVE_INFINITY);
+    return (
+      this.#options.clock.monotonicMs() - (this.#metadata?.readAtMs ?? Number.NEGATIVE_INFINITY)
+    );
   }
 
   /** Refreshes the provider's metadata and keys. Concurrent callers share one refresh. */
-  #lookAgain(): Promise<void> {
+  #refresh(): Promise<void> {
     const { clock, conditions } = this.#options;
     const setting = `identity-providers.${this.settings.name}`;
-    if (this.#look !== undefined) return this.#look;
+    if (this.#refreshing !== undefined) return this.#refreshing;
     if (clock.monotonicMs() < this.#pausedUntilMs) return Promise.resolve();
-    const before = this.#facts?.keys;
-    this.#look = this.#read()
-      .then((facts) => {
-        this.#facts = facts;
+    const before = this.#metadata?.keys;
+    this.#refreshing = this.#read()
+      .then((metadata) => {
+        this.#metadata = metadata;
         this.#failure = undefined;
         conditions.clear(UNREADABLE, { setting });
       })
@@ -177,10 +187,10 @@ export class IdentityProvider {
         conditions.report(UNREADABLE, { setting, detail: error.message });
       })
       .finally(() => {
-        this.#look = undefined;
-        if (this.#facts?.keys === before) this.#pausedUntilMs = clock.monotonicMs() + PAUSE_MS;
+        this.#refreshing = undefined;
+        if (this.#metadata?.keys === before) this.#pausedUntilMs = clock.monotonicMs() + PAUSE_MS;
       });
-    return this.#look;
+    return this.#refreshing;
   }
 
   async #readText(url: string): Promise<string> {
@@ -193,7 +203,7 @@ export class IdentityProvider {
     throw new Error(`${url} answers with the status ${answer.status}`);
   }
 
-  async #read(): Promise<ProviderFacts> {
+  async #read(): Promise<ProviderMetadata> {
     const { clock } = this.#options;
     const issuer = withoutSlash(this.settings.issuer);
     const about = await this.#readText(`${issuer}/.well-known/openid-configuration`);
@@ -208,7 +218,7 @@ export class IdentityProvider {
     const text = await this.#readText(String(server.jwks_uri));
     const supported = server["id_token_signing_alg_values_supported"] as readonly string[];
     const algorithms = (supported ?? ["RS256"]).filter((each) => !SHARED.test(each));
-    const known = this.#facts?.keys;
+    const known = this.#metadata?.keys;
     const keys =
       known?.text === text && known.algorithms.join() === algorithms.join()
         ? known

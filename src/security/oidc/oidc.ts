@@ -38,7 +38,7 @@ export interface Oidc {
 }
 
 /** The interval between checks of the providers' keys. */
-const LOOK_MS = 60_000;
+const CHECK_INTERVAL_MS = 60_000;
 
 export async function openOidc(options: OidcOptions): Promise<Oidc> {
   const { wayOut, clock, logger, documents, conditions, allowsGrants } = options;
@@ -48,9 +48,9 @@ export async function openOidc(options: OidcOptions): Promise<Oidc> {
   );
   // Check in the background, so that operators notice an unreachable provider before a user signs
   // in.
-  const look = (): void => providers.forEach((provider) => void provider.presentKeys());
-  look();
-  const timer = setInterval(look, LOOK_MS).unref();
+  const check = (): void => providers.forEach((provider) => void provider.presentKeys());
+  check();
+  const timer = setInterval(check, CHECK_INTERVAL_MS).unref();
   const names = new Set(options.providers.map(({ name }) => name));
   const sessions = await SessionRegistry.open({
     documents,

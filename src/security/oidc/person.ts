@@ -43,7 +43,7 @@ export function personOf(claims: Claims, settings: PersonSettings): Person {
     throw new ServerError("ROLE_MISSING", `${text}. Give them one role with wider limits`);
   }
   if (allRoles(rights).length > 0) return { name, ...rights };
-  if (isLeftOut(claims, roleClaim)) {
+  if (isClaimOmitted(claims, roleClaim)) {
     throw refusal(
       `that it has left ${roleClaim} out of the token, as providers do when there are too many. ` +
         "Let it send only the groups that are assigned to this application, or assign roles of " +
@@ -64,7 +64,7 @@ export function hasRole(claims: Claims, settings: PersonSettings): boolean {
 /**
  * Returns the role claim or a required claim if it has no value, or undefined if all have values.
  */
-export function findLacking(claims: Claims, settings: PersonSettings): string | undefined {
+export function findMissingClaim(claims: Claims, settings: PersonSettings): string | undefined {
   const paths = [settings.roleClaim, ...Object.keys(settings.requiredClaims ?? {})];
   return paths.find((path) => valuesOf(claims, path).length === 0);
 }
@@ -131,7 +131,7 @@ function isOfOwnClient(claims: Claims, settings: PersonSettings): boolean {
  * Whether the provider omitted a claim from the token because it is too large. Entra ID does that
  * beyond 200 groups (OpenID Connect Core, section 5.6.2).
  */
-export function isLeftOut(claims: Claims, path: string): boolean {
+export function isClaimOmitted(claims: Claims, path: string): boolean {
   if (valuesOf(claims, path).length > 0) return false;
   const isElsewhere = valuesOf(claims, `_claim_names.${path}`).length > 0;
   return isElsewhere || (path === "groups" && valuesOf(claims, "hasgroups").includes("true"));

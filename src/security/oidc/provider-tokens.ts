@@ -2,8 +2,8 @@ import { decodeJwt } from "jose";
 import type { Clock } from "#base/clock";
 import { Secret } from "#base/secret";
 import { ServerError } from "#core/errors/index";
-import type { Authenticator, Proven } from "#security/auth/identity";
-import { isFor, isFrom } from "./addressee.ts";
+import type { Authenticator, VerifiedIdentity } from "#security/auth/identity";
+import { isForAudience, isFromIssuer } from "./addressee.ts";
 import { shorten } from "./claims.ts";
 import type { IdentityProvider } from "./identity-provider.ts";
 import { hasRole, personOf } from "./person.ts";
@@ -11,7 +11,7 @@ import type { ProviderSettings } from "./provider-settings.ts";
 
 /** A token that was verified. */
 interface Verified {
-  readonly identity: Proven;
+  readonly identity: VerifiedIdentity;
   readonly provider: IdentityProvider;
   readonly keys: object | undefined;
 }
@@ -36,13 +36,13 @@ export function providerTokens(
   /** Keyed by the whole header, since hashing it would be too slow for handler calls. */
   const verified = new Map<string, Verified>();
 
-  const verify = async (token: string, header: string): Promise<Proven> => {
+  const verify = async (token: string, header: string): Promise<VerifiedIdentity> => {
     const provider = findProvider(providers, token);
     const claims = await provider.verify(token);
     const person = personOf(claims, provider.settings);
     const expiresAtMs = Math.floor(Number(claims.exp) * 1_000);
     const secret = new Secret(token);
-    const identity: Proven = { ...person, proof: "provider", expiresAtMs, secret };
+    const identity: VerifiedIdentity = { ...person, proof: "provider", expiresAtMs, secret };
     if (header.length > KEPT_LENGTH_MAX) return identity;
     if (verified.size >= VERIFIED_MAX) verified.delete(verified.keys().next().value ?? "");
     verified.set(header, { identity, provider, keys: provider.presentKeys() });
@@ -82,7 +82,9 @@ export function findProviderToken(
   }
   const isOwn = providers.some(
     (settings) =>
-      isFrom(claims, settings.issuer) && isFor(claims, settings) && hasRole(claims, settings),
+      isFromIssuer(claims, settings.issuer) &&
+      isForAudience(claims, settings) &&
+      hasRole(claims, settings),
   );
   return isOwn ? token : undefined;
 }
@@ -93,8 +95,8 @@ export function findProviderToken(
  */
 function findProvider(providers: readonly IdentityProvider[], token: string): IdentityProvider {
   const claims = claimsOf(token);
-  const named = providers.filter(({ settings }) => isFrom(claims, settings.issuer));
-  const meant = named.filter(({ settings }) => isFor(claims, settings));
+  const named = providers.filter(({ settings }) => isFromIssuer(claims, settings.issuer));
+  const meant = named.filter(({ settings }) => isForAudience(claims, settings));
   const found = meant.find(({ settings }) => hasRole(claims, settings)) ?? meant[0] ?? named[0];
   if (found !== undefined) return found;
   const known = providers.map(({ settings }) => settings.issuer).join(" and ");

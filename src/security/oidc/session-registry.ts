@@ -5,12 +5,12 @@ import { Secret } from "#base/secret";
 import { ServerError } from "#core/errors/index";
 import { ROLE_NAMES } from "#core/model/role-names";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
-import type { Authenticator, Credentials, Proven } from "#security/auth/identity";
+import type { Authenticator, RequestCredentials, VerifiedIdentity } from "#security/auth/identity";
 import { createSecret, hashOf, SESSION_SECRET } from "#security/auth/token-book";
 import type { Person } from "./person.ts";
 
 /** A sign-in session as the cluster stores it, without its secret. */
-export interface Session extends Person {
+export interface SignInSession extends Person {
   /** Name of the identity provider in the configuration. */
   readonly provider: string;
   /** SHA-256 of the secret, in hexadecimal. */
@@ -31,7 +31,7 @@ export interface SessionRegistryOptions {
   readonly providers: ReadonlySet<string>;
 }
 
-type Sessions = readonly Session[];
+type Sessions = readonly SignInSession[];
 
 /** Beyond this number, the oldest sessions end and their users must sign in again. */
 const SESSIONS_MAX = 2_000;
@@ -80,7 +80,7 @@ const FORMAT = {
 export class SessionRegistry implements Authenticator {
   readonly #options: SessionRegistryOptions;
   readonly #document: VersionedDocument<Sessions>;
-  #byHash: ReadonlyMap<string, Session> = new Map();
+  #byHash: ReadonlyMap<string, SignInSession> = new Map();
 
   private constructor(options: SessionRegistryOptions) {
     this.#options = options;
@@ -100,7 +100,7 @@ export class SessionRegistry implements Authenticator {
     return registry;
   }
 
-  identify({ headers }: Credentials): ReturnType<Authenticator["identify"]> {
+  identify({ headers }: RequestCredentials): ReturnType<Authenticator["identify"]> {
     const secret = secretIn(headers);
     if (secret === undefined) return undefined;
     const session = this.#byHash.get(hashOf(secret));
@@ -119,7 +119,7 @@ export class SessionRegistry implements Authenticator {
   async start(
     { name, roles, grants }: Person,
     { provider, lifetimeMs }: { readonly provider: string; readonly lifetimeMs: number },
-  ): Promise<{ readonly session: Session; readonly secret: string }> {
+  ): Promise<{ readonly session: SignInSession; readonly secret: string }> {
     if (grants !== undefined && !this.#options.allowsGrants()) {
       const text = 'People whose roles have limits can sign in after "stet cluster finish-upgrade"';
       throw new ServerError("UPGRADE_UNFINISHED", text);
@@ -129,7 +129,7 @@ export class SessionRegistry implements Authenticator {
     const expiresAtMs = createdAtMs + lifetimeMs;
     const hash = hashOf(secret);
     const session = { name, roles, grants, provider, hash, createdAtMs, expiresAtMs };
-    const isOwn = (other: Session) => other.name === name && other.provider === provider;
+    const isOwn = (other: SignInSession) => other.name === name && other.provider === provider;
     await this.#document.change((sessions) => {
       const valid = sessions.filter((other) => createdAtMs < other.expiresAtMs);
       const ended = new Set(valid.filter(isOwn).slice(0, 1 - SESSIONS_MAX_PER_PERSON));
@@ -140,7 +140,7 @@ export class SessionRegistry implements Authenticator {
   }
 
   /** Ends the matching sessions on all nodes, and returns their number. */
-  end(applies: (session: Session) => boolean): Promise<number> {
+  end(applies: (session: SignInSession) => boolean): Promise<number> {
     return this.#document.change((sessions) => {
       const rest = sessions.filter((session) => !applies(session));
       const count = sessions.length - rest.length;
@@ -149,7 +149,7 @@ export class SessionRegistry implements Authenticator {
   }
 
   /** Ends the session whose secret is in these headers, if there is one. */
-  async endOf(headers: Credentials["headers"]): Promise<void> {
+  async endOf(headers: RequestCredentials["headers"]): Promise<void> {
     const secret = secretIn(headers);
     if (secret === undefined) return;
     const hash = hashOf(secret);
@@ -164,7 +164,7 @@ export class SessionRegistry implements Authenticator {
    * Looks for a session in the latest document, since another node may have just started it. Only
    * one read runs at a time.
    */
-  async #findLatest(secret: string): Promise<Proven | undefined> {
+  async #findLatest(secret: string): Promise<VerifiedIdentity | undefined> {
     const hash = hashOf(secret);
     const session = await this.#document
       .change((sessions) => {
@@ -175,13 +175,13 @@ export class SessionRegistry implements Authenticator {
     return session && this.#identityOf(session, secret);
   }
 
-  #identityOf(session: Session, secret: string): Proven | undefined {
+  #identityOf(session: SignInSession, secret: string): VerifiedIdentity | undefined {
     const { name, roles, grants, expiresAtMs } = session;
     if (!this.#isValid(session)) return undefined;
     return { name, roles, grants, proof: "provider", expiresAtMs, secret: new Secret(secret) };
   }
 
-  #isValid({ expiresAtMs, provider }: Session): boolean {
+  #isValid({ expiresAtMs, provider }: SignInSession): boolean {
     const { clock, providers } = this.#options;
     return clock.nowMs() < expiresAtMs && providers.has(provider);
   }
@@ -200,6 +200,6 @@ function newestThatFit(sessions: Sessions): Sessions {
   return sessions.slice(Math.min(lastLeftOut + 1, sessions.length - 1));
 }
 
-function secretIn({ authorization, cookie }: Credentials["headers"]): string | undefined {
+function secretIn({ authorization, cookie }: RequestCredentials["headers"]): string | undefined {
   return SESSION_SECRET.exec(`${authorization} ${cookie}`)?.[0];
 }

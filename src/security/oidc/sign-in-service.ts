@@ -30,11 +30,11 @@ import type { Logger } from "#base/logger";
 import { ThrottledLog } from "#base/occasional-log";
 import { ServerError } from "#core/errors/index";
 import { shorten } from "./claims.ts";
-import { proofWith, standardDeviceAnswer } from "./dialects.ts";
+import { clientAuthWith, standardDeviceAnswer } from "./dialects.ts";
 import { type IdentityProvider, SKEW_SECONDS } from "./identity-provider.ts";
-import { findLacking, isLeftOut, personOf } from "./person.ts";
+import { findMissingClaim, isClaimOmitted, personOf } from "./person.ts";
 import type { ProviderFetch } from "./provider-fetch.ts";
-import type { Session, SessionRegistry } from "./session-registry.ts";
+import type { SessionRegistry, SignInSession } from "./session-registry.ts";
 
 /** The state that the browser keeps while the user signs in at the provider. */
 const attemptSchema = z.object({
@@ -54,7 +54,7 @@ export interface BegunSignIn {
 }
 
 export interface FinishedSignIn {
-  readonly session: Session;
+  readonly session: SignInSession;
   readonly secret: string;
 }
 
@@ -128,14 +128,14 @@ export class SignInService {
    *
    * @param origin the address of the admin API as the browser sees it, and the page to return to
    */
-  begin(name: string, place: { readonly address: string; readonly page: string }) {
+  begin(name: string, origin: { readonly address: string; readonly page: string }) {
     return this.#run(name, async (provider): Promise<BegunSignIn> => {
-      const { server } = await provider.facts();
+      const { server } = await provider.metadata();
       const { clientId = "", scopes } = provider.settings;
       const state = generateRandomState();
       const nonce = generateRandomNonce();
       const verifier = generateRandomCodeVerifier();
-      const redirectUri = new URL(CALLBACK, place.address.replace(/\/*$/, "/")).href;
+      const redirectUri = new URL(CALLBACK, origin.address.replace(/\/*$/, "/")).href;
       const location = new URL(server.authorization_endpoint ?? "");
       const parameters = {
         response_type: "code",
@@ -148,7 +148,7 @@ export class SignInService {
         code_challenge_method: "S256",
       };
       for (const [key, value] of Object.entries(parameters)) location.searchParams.set(key, value);
-      const attempt = { provider: name, state, nonce, verifier, redirectUri, page: place.page };
+      const attempt = { provider: name, state, nonce, verifier, redirectUri, page: origin.page };
       return { location: location.href, attempt: encode(attempt) };
     });
   }
@@ -162,7 +162,7 @@ export class SignInService {
   async finish(kept: string | undefined, answer: URLSearchParams): Promise<ReturnedSignIn> {
     const attempt = readAttempt(kept);
     const finished = await this.#run(attempt.provider, async (provider) => {
-      const { server } = await provider.facts();
+      const { server } = await provider.metadata();
       const client = clientOf(provider);
       const parameters = validateAuthResponse(server, client, answer, attempt.state);
       const response = await authorizationCodeGrantRequest(
@@ -176,7 +176,7 @@ export class SignInService {
       );
       const checks = { expectedNonce: attempt.nonce, requireIdToken: true };
       const tokens = await processAuthorizationCodeResponse(server, client, response, checks);
-      return this.#welcome(provider, tokens);
+      return this.#startSession(provider, tokens);
     });
     const { page, redirectUri } = attempt;
     return { ...finished, page, isEncrypted: redirectUri.startsWith("https:") };
@@ -185,7 +185,7 @@ export class SignInService {
   /** Starts a sign-in that the user completes on another device, such as a phone. */
   beginOnDevice(name: string): Promise<DeviceSignIn> {
     return this.#run(name, async (provider) => {
-      const { server } = await provider.facts();
+      const { server } = await provider.metadata();
       if (server.device_authorization_endpoint === undefined) throw noDevices(provider);
       const client = clientOf(provider);
       const proof = await this.#proofOf(provider);
@@ -220,14 +220,14 @@ export class SignInService {
     deviceCode: string,
   ): Promise<FinishedSignIn | (typeof PENDING)[number]> {
     return this.#run(name, async (provider) => {
-      const { server } = await provider.facts();
+      const { server } = await provider.metadata();
       const client = clientOf(provider);
       const proof = await this.#proofOf(provider);
       const way = this.#wayTo(provider);
       const response = await deviceCodeGrantRequest(server, client, proof, deviceCode, way);
       try {
         const tokens = await processDeviceCodeResponse(server, client, response);
-        return await this.#welcome(provider, tokens);
+        return await this.#startSession(provider, tokens);
       } catch (error) {
         const said = error instanceof ResponseBodyError ? error.error : undefined;
         // Entra ID gives a device code to any client, and refuses unauthorized clients only at this
@@ -264,7 +264,7 @@ export class SignInService {
     }
   }
 
-  async #welcome(
+  async #startSession(
     provider: IdentityProvider,
     tokens: TokenEndpointResponse,
   ): Promise<FinishedSignIn> {
@@ -274,17 +274,17 @@ export class SignInService {
     });
     // Many providers keep the ID token short, and return the groups only from the userinfo
     // endpoint.
-    const lacking = findLacking(signed, settings);
-    let told = {};
+    const lacking = findMissingClaim(signed, settings);
+    let userInfo = {};
     if (lacking !== undefined) {
       const about = { subject: String(signed.sub), lacking };
-      told = await this.#askAbout(provider, tokens, about).catch((error: unknown) => {
+      userInfo = await this.#fetchUserInfo(provider, tokens, about).catch((error: unknown) => {
         // Ignore the error: the refusal from `personOf` explains what to do about too many groups.
-        if (isLeftOut(signed, lacking)) return {};
+        if (isClaimOmitted(signed, lacking)) return {};
         throw error;
       });
     }
-    const person = personOf({ ...told, ...signed }, settings);
+    const person = personOf({ ...userInfo, ...signed }, settings);
     const { name, sessionMs: lifetimeMs } = settings;
     const { sessions, logger } = this.#options;
     const started = await sessions.start(person, { provider: name, lifetimeMs });
@@ -292,12 +292,12 @@ export class SignInService {
     return started;
   }
 
-  async #askAbout(
+  async #fetchUserInfo(
     provider: IdentityProvider,
     { access_token: token }: TokenEndpointResponse,
     { subject, lacking }: { readonly subject: string; readonly lacking: string },
   ): Promise<object> {
-    const { server } = await provider.facts();
+    const { server } = await provider.metadata();
     if (server.userinfo_endpoint === undefined) return {};
     const client = clientOf(provider);
     const response = await userInfoRequest(server, client, token, this.#wayTo(provider));
@@ -321,8 +321,8 @@ export class SignInService {
     const kept = clientSecretFile && decodeText(await readFile(clientSecretFile)).trim();
     const secret = clientSecret?.reveal() ?? kept;
     if (secret === undefined) return None();
-    const { server } = await provider.facts();
-    return proofWith(secret, server, clientAuthMethod);
+    const { server } = await provider.metadata();
+    return clientAuthWith(secret, server, clientAuthMethod);
   }
 }
 

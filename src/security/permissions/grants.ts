@@ -11,7 +11,7 @@ import {
   type Role,
   type RoleRules,
 } from "#core/model/role-names";
-import { describeLimits, type TokenRestrictions, uniteLimits } from "./limits.ts";
+import { describeRestrictions, type TokenRestrictions, uniteRestrictions } from "./limits.ts";
 import { mayUse, seesEverything, seesPayloads } from "./roles.ts";
 
 export type { AccessRights, RestrictedRole };
@@ -89,7 +89,7 @@ export function rightsFor(
   // One role applies within all these limits, so choose the role that sees least.
   const [least] = allowing.map(({ role }) => role).sort((a, b) => rankOf(a) - rankOf(b));
   if (least === undefined) return { roles: allRoles(rights), limits: undefined };
-  return { roles: [least], limits: uniteLimits(allowing.map(({ limits }) => limits)) };
+  return { roles: [least], limits: uniteRestrictions(allowing.map(({ limits }) => limits)) };
 }
 
 function rankOf(role: Role): number {
@@ -105,5 +105,8 @@ export function allRoles({ roles, grants = [] }: AccessRights): readonly Role[] 
 
 /** Formats each role for display, such as `operator (scope shop)`. */
 export function describeRights({ roles, grants = [] }: AccessRights): readonly string[] {
-  return [...roles, ...grants.map(({ role, limits }) => `${role} (${describeLimits(limits)})`)];
+  return [
+    ...roles,
+    ...grants.map(({ role, limits }) => `${role} (${describeRestrictions(limits)})`),
+  ];
 }

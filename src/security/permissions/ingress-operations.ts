@@ -35,8 +35,8 @@ export const INGRESS_OPERATIONS = Object.fromEntries(
   }),
 ) as Readonly<Record<IngressOperationName, Operation>>;
 
-function ofStreams(name: string, facts: OperationSpec): Operation {
-  return { port: "ingress", name, ...facts, keepsLimits: true };
+function ofStreams(name: string, info: OperationSpec): Operation {
+  return { port: "ingress", name, ...info, keepsLimits: true };
 }
 
 /** The operations on a stream. A signed token allows some of them without a role. */

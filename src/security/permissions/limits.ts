@@ -8,7 +8,7 @@ import {
 export type { TokenRestrictions };
 
 /** The service, scope and key that an invocation or an object's state belongs to. */
-export interface Belongings {
+export interface RestrictedTarget {
   readonly service: string;
   /** Undefined if there is no scope. */
   readonly scope?: string | undefined;
@@ -16,21 +16,24 @@ export interface Belongings {
   readonly key?: string | undefined;
 }
 
-export function isWithin(limits: TokenRestrictions | undefined, belongings: Belongings): boolean {
+export function isWithinRestrictions(
+  limits: TokenRestrictions | undefined,
+  target: RestrictedTarget,
+): boolean {
   if (limits === undefined) return true;
   const { services, scopes, keys, anyOf } = limits;
-  const { service, scope, key } = belongings;
+  const { service, scope, key } = target;
   if (!(fits(services, service) && fits(scopes, scope) && fits(keys, key))) return false;
-  return anyOf === undefined || anyOf.some((each) => isWithin(each, belongings));
+  return anyOf === undefined || anyOf.some((each) => isWithinRestrictions(each, target));
 }
 
 /** Whether all keys that begin with `key` are within the limits. */
-export function isPrefixWithin(limits: TokenRestrictions, belongings: Belongings): boolean {
+export function isPrefixWithin(limits: TokenRestrictions, target: RestrictedTarget): boolean {
   const { anyOf, keys, ...others } = limits;
   // A pattern that ends in `*` and matches the prefix also matches every longer key.
   const open = keys?.filter((pattern) => pattern.endsWith("*"));
-  if (!isWithin({ ...others, keys: open }, belongings)) return false;
-  return anyOf === undefined || anyOf.some((each) => isPrefixWithin(each, belongings));
+  if (!isWithinRestrictions({ ...others, keys: open }, target)) return false;
+  return anyOf === undefined || anyOf.some((each) => isPrefixWithin(each, target));
 }
 
 /**
@@ -54,7 +57,7 @@ export function describeListRefusal(limits: TokenRestrictions): string {
 }
 
 /** Returns limits that allow exactly what at least one of the given limits allows. */
-export function uniteLimits(all: readonly AccessPatterns[]): TokenRestrictions {
+export function uniteRestrictions(all: readonly AccessPatterns[]): TokenRestrictions {
   const unite = (kind: keyof AccessPatterns) =>
     all.some((each) => each[kind] === undefined)
       ? undefined
@@ -65,7 +68,7 @@ export function uniteLimits(all: readonly AccessPatterns[]): TokenRestrictions {
 }
 
 /** Whether the limits can allow anything in a service. */
-export function mayConcern(limits: TokenRestrictions | undefined, service: string): boolean {
+export function mayAllowService(limits: TokenRestrictions | undefined, service: string): boolean {
   return fits(limits?.services, service);
 }
 
@@ -85,7 +88,7 @@ export function scopesWithin(limits: TokenRestrictions | undefined): readonly st
  */
 export function keysWithin(
   limits: TokenRestrictions | undefined,
-  { service, scope }: Belongings,
+  { service, scope }: RestrictedTarget,
 ): readonly string[] | undefined {
   const patterns = alternativesOf(limits)
     .filter(({ services, scopes }) => fits(services, service) && fits(scopes, scope))
@@ -107,12 +110,12 @@ export function fitsAll(patterns: readonly string[] | undefined): boolean {
 
 /** Returns the message for a request outside the limits. */
 export function describeRefusal(limits: TokenRestrictions): string {
-  return `This is outside the limits of the token: ${describeLimits(limits)}`;
+  return `This is outside the limits of the token: ${describeRestrictions(limits)}`;
 }
 
 /** Formats limits as users write them, such as `service Shop*, scope eu`. */
-export function describeLimits(limits: TokenRestrictions | undefined): string {
-  if (limits?.anyOf !== undefined) return limits.anyOf.map(describeLimits).join("; or ");
+export function describeRestrictions(limits: TokenRestrictions | undefined): string {
+  if (limits?.anyOf !== undefined) return limits.anyOf.map(describeRestrictions).join("; or ");
   const kinds = Object.entries(RESTRICTION_KINDS);
   return kinds
     .flatMap(([word, kind]) =>

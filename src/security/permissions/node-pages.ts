@@ -14,7 +14,7 @@ export const NODE_PAGES = {
 } as const satisfies Readonly<Record<string, Operation>>;
 
 /** The only HTTP/1 request on the node port that changes anything. */
-export const JOIN: Operation = {
+export const JOIN_OPERATION: Operation = {
   port: "node",
   name: "join",
   access: "change",

@@ -2,7 +2,7 @@ import type { Operation, OperationPort, OperationSubject } from "#base/operation
 import { ROLE_NAMES, type Role } from "#core/model/role-names";
 
 /** The permissions of a role. */
-interface RoleFacts {
+interface RoleDefinition {
   /** A description for users. */
   readonly text: string;
   /** Whether the role sees payloads: the inputs, state and results of handlers. */
@@ -41,25 +41,25 @@ export const ROLES = {
     port: "node",
   },
   admin: { text: "everything", seesPayloads: true, changes: "everything" },
-} as const satisfies Readonly<Record<Role, RoleFacts>>;
+} as const satisfies Readonly<Record<Role, RoleDefinition>>;
 
 /** Whether any of the roles may use an operation. */
 export function mayUse(roles: readonly Role[], operation: Operation): boolean {
   const { port, access, subject, withholdsPayloads } = operation;
   return roles.some((role) => {
-    const facts: RoleFacts = ROLES[role];
-    const { changes, port: onlyPort = port } = facts;
-    if (port !== onlyPort || facts.reads?.includes(subject) === false) return false;
+    const definition: RoleDefinition = ROLES[role];
+    const { changes, port: onlyPort = port } = definition;
+    if (port !== onlyPort || definition.reads?.includes(subject) === false) return false;
     if (changes === "everything") return true;
     if (subject === "audit") return false;
     // The role `caller` sees only results of calls that it can name, and no state, so it may not
     // read the change feed.
-    if (subject === "changes" && facts.port !== undefined) return false;
+    if (subject === "changes" && definition.port !== undefined) return false;
     if (access === "read" || withholdsPayloads === true) return true;
     // A role that may change a subject may also see all of it.
     if (changes.includes(subject)) return true;
     // The subject `everything` includes secrets.
-    return access === "read-payloads" && facts.seesPayloads && subject !== "everything";
+    return access === "read-payloads" && definition.seesPayloads && subject !== "everything";
   });
 }
 

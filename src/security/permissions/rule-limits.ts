@@ -5,10 +5,10 @@
  * tenants share. If a name is both, the token for that scope must see neither.
  */
 import type { AccessPatterns } from "#core/model/role-names";
-import { alternativesOf, fitsAll, isWithin, type TokenRestrictions } from "./limits.ts";
+import { alternativesOf, fitsAll, isWithinRestrictions, type TokenRestrictions } from "./limits.ts";
 
 /** Whether calls from outside a scope may count against a limit with its name. */
-export type IsShared = (name: string) => boolean;
+export type IsSharedLimit = (name: string) => boolean;
 
 /**
  * Whether a token may see the counter of a limit. A counter includes the calls of all services and
@@ -17,7 +17,7 @@ export type IsShared = (name: string) => boolean;
 export function seesLimit(
   limits: TokenRestrictions | undefined,
   path: string,
-  isShared: IsShared,
+  isShared: IsSharedLimit,
 ): boolean {
   const [root = ""] = path.split("/");
   return alternativesOf(limits).some(
@@ -32,7 +32,7 @@ export function seesLimit(
 export function seesRule(
   limits: TokenRestrictions | undefined,
   pattern: string,
-  isShared: IsShared,
+  isShared: IsSharedLimit,
 ): boolean {
   const [root = "", ...below] = pattern.split("/");
   return alternativesOf(limits).some((each) => {
@@ -44,7 +44,11 @@ export function seesRule(
   });
 }
 
-function ownsRoot({ scopes }: AccessPatterns, root: string, isShared: IsShared): boolean {
+function ownsRoot({ scopes }: AccessPatterns, root: string, isShared: IsSharedLimit): boolean {
   if (fitsAll(scopes)) return true;
-  return root !== "*" && isWithin({ scopes }, { service: "", scope: root }) && !isShared(root);
+  return (
+    root !== "*" &&
+    isWithinRestrictions({ scopes }, { service: "", scope: root }) &&
+    !isShared(root)
+  );
 }

@@ -1,5 +1,5 @@
 import { STREAMS_SERVICE, type StreamAddress } from "#core/model/index";
-import { isWithin, type TokenRestrictions } from "./limits.ts";
+import { isWithinRestrictions, type TokenRestrictions } from "./limits.ts";
 
 /**
  * Whether a token's limits allow a stream. The stream counts as an object of `stet.streams`, with
@@ -9,5 +9,5 @@ export function seesStream(
   limits: TokenRestrictions | undefined,
   { scope, name }: StreamAddress,
 ): boolean {
-  return isWithin(limits, { service: STREAMS_SERVICE, scope, key: name });
+  return isWithinRestrictions(limits, { service: STREAMS_SERVICE, scope, key: name });
 }

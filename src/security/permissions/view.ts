@@ -3,7 +3,7 @@ import type { TokenRestrictions } from "./limits.ts";
 import { seesEverything, seesPayloads } from "./roles.ts";
 
 /** The data that a client may see. */
-export interface View {
+export interface ClientView {
   /** Whether the client sees payloads: the inputs, state and results of handlers. */
   readonly seesPayloads: boolean;
   /** Whether the client sees the audit log. */
@@ -12,12 +12,12 @@ export interface View {
   readonly limits: TokenRestrictions | undefined;
 }
 
-export const WHOLE_VIEW: View = { seesPayloads: true, seesAudit: true, limits: undefined };
+export const WHOLE_VIEW: ClientView = { seesPayloads: true, seesAudit: true, limits: undefined };
 
 export function viewOf(client: {
   readonly roles: readonly Role[];
   readonly limits?: TokenRestrictions | undefined;
-}): View {
+}): ClientView {
   const { roles, limits } = client;
   const seesAudit = limits === undefined && seesEverything(roles);
   return { seesPayloads: seesPayloads(roles), seesAudit, limits };

@@ -10,7 +10,7 @@ export const GRANT_MS = { usual: 60 * 60_000, max: 366 * 24 * 60 * 60_000 } as c
  * The permission that a signed token carries. It is encoded in the token as JSON, so member names
  * must never change.
  */
-export type Grant =
+export type SignedGrant =
   | (StreamAddress & {
       /** `append` includes `read`. */
       readonly kind: "read" | "append";
@@ -42,7 +42,7 @@ export const DEFAULT_FIXED = {
  * The target of a link that is encoded by `short-grant.ts`. It has the id of a workflow's
  * invocation instead of the workflow's names.
  */
-export interface ShortTarget {
+export interface ShortLinkTarget {
   readonly invocationId: InvocationId;
   /** The signal index of an awakeable. */
   readonly signal: number | undefined;
@@ -52,7 +52,7 @@ export interface ShortTarget {
 }
 
 export type LinkTarget =
-  | ShortTarget
+  | ShortLinkTarget
   | { readonly awakeable: string }
   | { readonly invocation: string }
   | {

@@ -13,10 +13,10 @@ import {
   word,
 } from "#base/wire-codec";
 import { type InvocationId, invocationIdFromBytes, invocationIdToBytes } from "#core/model/index";
-import { DEFAULT_FIXED, type LinkGrant, type ShortTarget } from "./grant.ts";
+import { DEFAULT_FIXED, type LinkGrant, type ShortLinkTarget } from "./grant.ts";
 
-type ShortGrant = LinkGrant & { readonly target: ShortTarget };
-type Fields = Omit<LinkGrant, "kind" | "target"> & ShortTarget;
+type ShortGrant = LinkGrant & { readonly target: ShortLinkTarget };
+type Fields = Omit<LinkGrant, "kind" | "target"> & ShortLinkTarget;
 
 const idCodec: Codec<InvocationId> = {
   wireType: bytes.wireType,

@@ -7,7 +7,7 @@ import { Secret } from "#base/secret";
 import { ServerError } from "#core/errors/index";
 import type { SecretEncryptor } from "#platform/documents/secret-keeper";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
-import { type Grant, SIGNED_TOKEN_PREFIX } from "./grant.ts";
+import { SIGNED_TOKEN_PREFIX, type SignedGrant } from "./grant.ts";
 import { decodeShortGrant, encodeShortGrant } from "./short-grant.ts";
 
 const DOCUMENT_NAME = "access/signing-keys";
@@ -49,7 +49,7 @@ export interface SigningKeysOptions {
 export class SigningKeys {
   readonly #options: SigningKeysOptions;
   readonly #document: VersionedDocument<Content>;
-  readonly #checked = new Map<string, Grant>();
+  readonly #checked = new Map<string, SignedGrant>();
   readonly #rotationListeners = new Set<() => void>();
   #keys: Keys | undefined;
   #refreshing: Promise<void> | undefined;
@@ -116,7 +116,7 @@ export class SigningKeys {
   }
 
   /** Returns a signed token for a grant, or undefined until the cluster has keys. */
-  sign(grant: Grant): string | undefined {
+  sign(grant: SignedGrant): string | undefined {
     const keys = this.#keys;
     if (keys === undefined) return undefined;
     const generation = "expiresAtMs" in grant ? keys.generation : 0;
@@ -131,7 +131,7 @@ export class SigningKeys {
    * @throws ServerError `SIGNED_TOKEN_INVALID`, or `KEYS_UNKNOWN` if the node cannot read the
    *   newest key
    */
-  verify(token: string): Grant | Promise<Grant> {
+  verify(token: string): SignedGrant | Promise<SignedGrant> {
     const known = this.#checked.get(token);
     if (known !== undefined) return this.#requireUnexpired(known);
     const generation = Number(TOKEN.exec(token)?.[1]);
@@ -159,7 +159,7 @@ export class SigningKeys {
     return this.#refreshing;
   }
 
-  #check(token: string): Grant {
+  #check(token: string): SignedGrant {
     const [, number, encoded = "", signature = ""] = TOKEN.exec(token) ?? [];
     const [keys, generation] = [this.#keys, Number(number)];
     if (number === undefined || keys === undefined) throw invalid("is not one of this cluster");
@@ -175,7 +175,7 @@ export class SigningKeys {
     return grant;
   }
 
-  #requireUnexpired(grant: Grant): Grant {
+  #requireUnexpired(grant: SignedGrant): SignedGrant {
     const isOver = "expiresAtMs" in grant && grant.expiresAtMs <= this.#options.clock.nowMs();
     if (isOver) throw invalid("has expired");
     return grant;
@@ -201,12 +201,12 @@ export class SigningKeys {
   }
 }
 
-function encodeGrant(grant: Grant): Uint8Array {
+function encodeGrant(grant: SignedGrant): Uint8Array {
   if (grant.kind !== "link" || !("invocationId" in grant.target)) return encodeJson(grant);
   return encodeShortGrant({ ...grant, target: grant.target });
 }
 
-function decodeGrant(encoded: Buffer): Grant {
+function decodeGrant(encoded: Buffer): SignedGrant {
   return encoded.toString("latin1", 0, 1) === "{" ? decodeJson(encoded) : decodeShortGrant(encoded);
 }
 

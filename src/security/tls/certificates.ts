@@ -3,11 +3,11 @@ import type { PeerCertificate } from "node:tls";
 import type { Logger } from "#base/logger";
 import type { Conditions } from "#core/conditions/condition-table";
 import { splitCertificates } from "#security/ca/authorities";
-import { findEnding } from "./chain.ts";
+import { findExpiringCertificate } from "./chain.ts";
 import {
   type CertificateFiles,
-  type Credentials,
   readCredentials,
+  type TlsCredentials,
   withPresentAnchors,
 } from "./credentials.ts";
 import { Revocations } from "./revocations.ts";
@@ -24,12 +24,12 @@ export interface CertificatesOptions {
 /** Holds this node's certificates, and reloads them when their files change. */
 export class Certificates {
   readonly #options: CertificatesOptions;
-  readonly #listeners = new Set<(credentials: Credentials) => void>();
+  readonly #listeners = new Set<(credentials: TlsCredentials) => void>();
   readonly #timer: NodeJS.Timeout;
   /** The revoked certificates of peers. */
   readonly revocations = new Revocations();
   readonly tools: SeenTools;
-  #credentials: Credentials;
+  #credentials: TlsCredentials;
   /** The warnings already logged about the current files. */
   #warnings: readonly string[] = [];
 
@@ -42,12 +42,12 @@ export class Certificates {
     this.#timer = setInterval(() => this.refresh(), options.refreshIntervalMs).unref();
   }
 
-  get current(): Credentials {
+  get current(): TlsCredentials {
     return this.#credentials;
   }
 
   /** Calls `listener` with the credentials immediately, and after each change. */
-  follow(listener: (credentials: Credentials) => void): void {
+  follow(listener: (credentials: TlsCredentials) => void): void {
     this.#listeners.add(listener);
     listener(this.#credentials);
   }
@@ -72,7 +72,7 @@ export class Certificates {
     this.tools.review();
   }
 
-  #read(): Credentials {
+  #read(): TlsCredentials {
     const { files, logger } = this.#options;
     const warnings: string[] = [];
     const credentials = readCredentials(files, (text) => warnings.push(text));
@@ -86,7 +86,7 @@ export class Certificates {
    *
    * @returns whether they differ from the previous credentials
    */
-  #use(next: Credentials): boolean {
+  #use(next: TlsCredentials): boolean {
     if (JSON.stringify(next) === JSON.stringify(this.#credentials)) return false;
     this.#endDistrusted(this.#credentials, next);
     this.#credentials = next;
@@ -98,8 +98,8 @@ export class Certificates {
    * Closes the connections of tools whose authority is no longer trusted. Connections between nodes
    * stay open: they began while it was trusted, and the nodes have new certificates by now.
    */
-  #endDistrusted(before: Credentials, next: Credentials): void {
-    const isOf = ({ ca = [] }: Credentials) => {
+  #endDistrusted(before: TlsCredentials, next: TlsCredentials): void {
+    const isOf = ({ ca = [] }: TlsCredentials) => {
       const issuers = splitCertificates(ca.join(""));
       return (raw: Buffer) => issuers.some((it) => new X509Certificate(raw).checkIssued(it));
     };
@@ -113,7 +113,7 @@ export class Certificates {
   #noteExpiry(): void {
     const { cert = "", ca = [] } = this.#credentials;
     const chain = splitCertificates(cert);
-    const ending = findEnding(chain, splitCertificates(ca.join("")), Date.now());
+    const ending = findExpiringCertificate(chain, splitCertificates(ca.join("")), Date.now());
     const findings = (ending === undefined ? [] : [ending]).map(({ subject, validToDate }) => {
       const whose =
         ending === chain[0] ? "" : `the authority ${subject.replaceAll("\n", ", ")} is `;

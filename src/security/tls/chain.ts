@@ -43,7 +43,7 @@ export function chainOf(
  *
  * @param certificates this node's certificate, followed by its intermediates
  */
-export function findEnding(
+export function findExpiringCertificate(
   [own, ...intermediates]: readonly X509Certificate[],
   authorities: readonly X509Certificate[],
   nowMs: number,

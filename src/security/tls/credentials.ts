@@ -13,7 +13,7 @@ export interface CertificateFiles {
 }
 
 /** The contents of the certificate files, as PEM. */
-export interface Credentials {
+export interface TlsCredentials {
   /** Undefined, like `key`, for commands that run without a certificate. */
   readonly cert: string | undefined;
   readonly key: string | undefined;
@@ -42,7 +42,7 @@ const SEQUENCE = 0x30;
 export function readCredentials(
   { certFile, keyFile, caFiles }: CertificateFiles,
   warn?: (text: string) => void,
-): Credentials {
+): TlsCredentials {
   const issuers = caFiles.map((file) => readCertificates("tls.ca-files", file, warn));
   const ca = issuers.length === 0 ? undefined : issuers.map((each) => each.join(""));
   const trusted =
@@ -72,14 +72,14 @@ export function readCredentials(
  * Recomputes the trust anchors, so that an issuing authority that has since expired is no longer
  * trusted.
  */
-export function withPresentAnchors(credentials: Credentials): Credentials {
+export function withPresentAnchors(credentials: TlsCredentials): TlsCredentials {
   const { ca } = credentials;
   if (ca === undefined) return credentials;
   return { ...credentials, anchors: anchorsOf(splitCertificates(ca.join("")), new Date()) };
 }
 
 /** Converts credentials to options for `node:tls`, which accepts no undefined values. */
-export function tlsOptionsOf({ cert, key, ca, anchors = ca }: Credentials) {
+export function tlsOptionsOf({ cert, key, ca, anchors = ca }: TlsCredentials) {
   return {
     ...(cert === undefined || key === undefined ? {} : { cert, key }),
     ...(anchors === undefined ? {} : { ca: [...anchors] }),

@@ -6,21 +6,22 @@ import type { Logger } from "#base/logger";
 import type { Conditions } from "#core/conditions/condition-table";
 import { trustSystemCertificates } from "#platform/outbound/index";
 import type { Certificates } from "./certificates.ts";
-import { type Credentials, tlsOptionsOf } from "./credentials.ts";
+import { type TlsCredentials, tlsOptionsOf } from "./credentials.ts";
 import { createLinkSecurity, type LinkSecurityOptions } from "./link-security.ts";
 
 /**
  * The requirements that other nodes have for a certificate, assuming that they have this node's
  * settings.
  */
-export interface Demands extends Pick<LinkSecurityOptions, "requiresCertificate" | "allowedNames"> {
+export interface CertificateRequirements
+  extends Pick<LinkSecurityOptions, "requiresCertificate" | "allowedNames"> {
   /**
    * The host name under which other nodes reach this node, or undefined if the settings do not say.
    */
   readonly host: string | undefined;
 }
 
-export interface SelfCheckOptions extends Demands {
+export interface SelfCheckOptions extends CertificateRequirements {
   readonly refreshIntervalMs: number;
   /** The value of the setting `tls.mode`. */
   readonly mode: string;
@@ -86,8 +87,8 @@ export async function checkOutsideCertificate(
  * itself in memory, so that the same code decides as for real connections.
  */
 export async function findRefusal(
-  current: Credentials,
-  { host = "localhost", ...demands }: Demands,
+  current: TlsCredentials,
+  { host = "localhost", ...demands }: CertificateRequirements,
 ): Promise<string | undefined> {
   const security = createLinkSecurity({ ...demands, certificates: { current }, isRequired: true });
   const [near, far] = duplexPair();

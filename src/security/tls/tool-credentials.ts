@@ -1,4 +1,4 @@
-import { type Credentials, readCredentials } from "./credentials.ts";
+import { readCredentials, type TlsCredentials } from "./credentials.ts";
 
 /**
  * Reads the certificate and the trusted authorities of a command's user. It uses the same
@@ -8,7 +8,7 @@ import { type Credentials, readCredentials } from "./credentials.ts";
  */
 export function readToolCredentials(
   environment: Readonly<Record<string, string | undefined>>,
-): Credentials {
+): TlsCredentials {
   const setting = (name: string) =>
     environment[`STET_TLS__${name}`] ?? environment[`RESTATE_TLS__${name}`] ?? "";
   const caFiles = setting("CA_FILES")

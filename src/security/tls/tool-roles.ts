@@ -10,7 +10,7 @@ import { mayUse, rolesFor } from "#security/permissions/roles";
 import { type AllowedNames, createTrust, namesOf } from "./trust.ts";
 
 /** The owner of a certificate. */
-export interface Holder {
+export interface CertificateHolder {
   readonly name: string;
   readonly roles: readonly Role[];
   /**
@@ -30,16 +30,21 @@ export interface ToolRolesOptions {
  * Returns the owner of a connection's certificate, or undefined if it has no certificate from a
  * trusted authority.
  */
-export type FindHolder = (connection: Duplex | undefined) => Holder | undefined;
+export type FindCertificateHolder = (
+  connection: Duplex | undefined,
+) => CertificateHolder | undefined;
 
-export function createFindHolder({ allowedNames, toolRoles = {} }: ToolRolesOptions): FindHolder {
+export function createFindHolder({
+  allowedNames,
+  toolRoles = {},
+}: ToolRolesOptions): FindCertificateHolder {
   const trustIn = createTrust(allowedNames);
   // Leave out tool patterns that also match node names: a pattern such as `*` is meant only for
   // non-nodes.
   const ofTools = [...Object.keys(toolRoles), ...allowedNames.tools].filter(
     (pattern) => !allowedNames.nodes.some((ofNodes) => fitsPattern(pattern, ofNodes)),
   );
-  const holderOf = (certificate: PeerCertificate): Holder => {
+  const holderOf = (certificate: PeerCertificate): CertificateHolder => {
     const names = namesOf(certificate);
     const name = names[0] ?? "";
     const trust = trustIn(certificate);
@@ -53,7 +58,7 @@ export function createFindHolder({ allowedNames, toolRoles = {} }: ToolRolesOpti
     return { name, roles: roles ?? ["admin"], lacksRole: roles === undefined && trust === "tool" };
   };
   // Reading a certificate is slow, and a connection may carry many calls.
-  const known = new WeakMap<TLSSocket, Holder>();
+  const known = new WeakMap<TLSSocket, CertificateHolder>();
   return (connection) => {
     if (!(connection instanceof TLSSocket) || !connection.authorized) return undefined;
     const before = known.get(connection);
@@ -71,7 +76,10 @@ export function createFindHolder({ allowedNames, toolRoles = {} }: ToolRolesOpti
 /**
  * Returns the reason why a certificate's roles do not allow an operation, or undefined if they do.
  */
-export function findRoleRefusal({ name, roles }: Holder, operation: Operation): string | undefined {
+export function findRoleRefusal(
+  { name, roles }: CertificateHolder,
+  operation: Operation,
+): string | undefined {
   if (mayUse(roles, operation)) return undefined;
   const needed = rolesFor(operation).join(" or ");
   const own = roles.join(" and ") || "no role that this node knows";

@@ -4,14 +4,14 @@ import { TABLES } from "#api/introspection/catalogue";
 import type { Introspection } from "#api/introspection/index";
 import type { InvocationList } from "#core/api-types/lists";
 import type { TokenRestrictions } from "#security/permissions/limits";
-import { isWithin } from "#security/permissions/limits";
-import { type View, WHOLE_VIEW } from "#security/permissions/view";
+import { isWithinRestrictions } from "#security/permissions/limits";
+import { type ClientView, WHOLE_VIEW } from "#security/permissions/view";
 import { IndexedCluster } from "./indexed-cluster.ts";
 import { FakeScanner, idOf, invocationRow, startIntrospection } from "./introspection-harness.ts";
 
 type Rows = readonly Readonly<Record<string, unknown>>[];
 
-async function rowsOf(introspection: Introspection, sql: string, view?: View): Promise<Rows> {
+async function rowsOf(introspection: Introspection, sql: string, view?: ClientView): Promise<Rows> {
   const { chunks } = await introspection.query(sql, "json", { view: view ?? WHOLE_VIEW });
   let text = "";
   for await (const chunk of chunks) text += Buffer.from(chunk).toString();
@@ -24,7 +24,7 @@ const owner = { partitionKey, service: "Shop", serviceKey: "ada", scope: undefin
 
 describe("without payloads", () => {
   let introspection: Introspection;
-  const view: View = { seesPayloads: false, seesAudit: false, limits: undefined };
+  const view: ClientView = { seesPayloads: false, seesAudit: false, limits: undefined };
 
   beforeAll(() => {
     const scanner = new FakeScanner();
@@ -115,7 +115,7 @@ describe.each([true, false])("within limits, with a mirror: %s", (hasSqlIndex) =
 
   afterAll(() => life.close());
 
-  const viewOf = (limits: TokenRestrictions): View => ({ ...WHOLE_VIEW, limits });
+  const viewOf = (limits: TokenRestrictions): ClientView => ({ ...WHOLE_VIEW, limits });
 
   async function limitsOf(): Promise<readonly TokenRestrictions[]> {
     const sql =
@@ -138,7 +138,7 @@ describe.each([true, false])("within limits, with a mirror: %s", (hasSqlIndex) =
         const all = await rowsOf(introspection, sql + table);
         const fitting = all.filter(({ service, key, scope }) => {
           const textOf = (value: unknown) => (value ?? undefined) && String(value);
-          return isWithin(limits, {
+          return isWithinRestrictions(limits, {
             service: String(service),
             key: textOf(key),
             scope: textOf(scope),

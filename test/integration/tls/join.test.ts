@@ -9,7 +9,7 @@ import { systemClock } from "#cluster";
 import { ServerError } from "#core/errors/index";
 import { answerJoin } from "#node/ports/join-page";
 import { AccessFolder } from "#security/ca/access-folder";
-import { CertificateAuthority, type NewNode } from "#security/ca/authority";
+import { CertificateAuthority, type NodeJoinRequest } from "#security/ca/authority";
 import { joinWithToken } from "#security/ca/join-cluster";
 import { printJoinToken } from "#security/ca/join-token";
 import { silentLogger } from "../cluster/log-store/log-harness.ts";
@@ -20,7 +20,7 @@ let parent: string;
 let authority: CertificateAuthority;
 let server: Server;
 /** What nodes have sent. */
-let asked: NewNode[];
+let asked: NodeJoinRequest[];
 /** What the next requests get instead of a certificate. */
 let refusals: ServerError[];
 
@@ -39,7 +39,7 @@ beforeEach(async () => {
   refusals = [];
   const { folder } = options;
   const own = { cert: folder.read("certificate"), key: folder.read("key") };
-  const admit = async (node: NewNode): Promise<string> => {
+  const admit = async (node: NodeJoinRequest): Promise<string> => {
     asked.push(node);
     const refusal = refusals.shift();
     if (refusal !== undefined) throw refusal;
@@ -89,7 +89,7 @@ test("a node that stops before it has its certificate gets it with the next star
   refusals = [new ServerError("INVALID_ARGUMENT", "The answer got lost")];
   await expect(joinAs("node-2", token)).rejects.toThrow("The answer got lost");
   // The authority has issued it meanwhile.
-  await authority.admit(asked[0] as NewNode);
+  await authority.admit(asked[0] as NodeJoinRequest);
 
   expect((await joinAs("node-2", token)).read("certificate")).toContain("BEGIN CERTIFICATE");
 });

@@ -6,7 +6,7 @@ import type { FeedChoices } from "#connectors/change-feed/settings";
 import type { PageEnd } from "#core/api-types/change-feed";
 import { ServerError } from "#core/errors/index";
 import { STORE_URLS } from "#platform/config/index";
-import { feedFacts } from "#security/audit/facts";
+import { feedAuditFields } from "#security/audit/facts";
 import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";
 import { toAdminError } from "../error-mapping.ts";
@@ -151,7 +151,10 @@ const whereToRead = z.object({
 });
 
 function readingFacts({ query, lastEventId }: RouteRequest<z.output<typeof whereToRead>, unknown>) {
-  return feedFacts(lastEventId || query.cursor, query.services ? query.services.split(",") : []);
+  return feedAuditFields(
+    lastEventId || query.cursor,
+    query.services ? query.services.split(",") : [],
+  );
 }
 
 const streamChanges = route({

@@ -6,7 +6,7 @@ import type { StatusReply } from "#cluster";
 import type { ClusterHealth, ClusterOverview } from "#core/api-types/server";
 import { findPause, viewCluster } from "#core/cluster-status/index";
 import { type ErrorCode, findErrorDefinition } from "#core/errors/index";
-import { factsOfTool } from "#security/audit/tool-facts";
+import { toolAuditFields } from "#security/audit/tool-facts";
 import { AdminError } from "../admin-error.ts";
 import { type Route, route } from "../route.ts";
 
@@ -80,7 +80,7 @@ const operatorServices: readonly Route[] = [...SERVICES.values()]
       ...takenBy(service.name),
       replies: { 200: "As the command reads it" },
       errors: [400, 404, 409, 503],
-      records: ({ body, query: { node } }) => ({ ...factsOfTool(service.name, body), node }),
+      records: ({ body, query: { node } }) => ({ ...toolAuditFields(service.name, body), node }),
 
       async handle({ body, query: { node }, signal }, { askService }) {
         const question = encodeJson(body);

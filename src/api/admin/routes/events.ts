@@ -18,7 +18,7 @@ import type {
   EventRuleList,
 } from "#core/api-types/events";
 import { eventServiceOf, isEventService } from "#core/model/index";
-import { withoutCredentials } from "#security/audit/facts";
+import { urlOriginOf } from "#security/audit/facts";
 import { invalidField, serviceNotFound } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";
@@ -180,7 +180,7 @@ const setDestination = route({
   errors: [400, 404, 409, 422],
   bodySize: "lists",
   records: ({ body }) => ({
-    to: withoutCredentials(body.url),
+    to: urlOriginOf(body.url),
     kafka: body.kafka && `${body.kafka.cluster}/${body.kafka.topic}`,
     headers: body.headers && Object.keys(body.headers),
   }),

@@ -10,7 +10,7 @@ import {
   RuleUses,
   type Stall,
 } from "#runtime/partition/index";
-import { isWithin } from "#security/permissions/limits";
+import { isWithinRestrictions } from "#security/permissions/limits";
 import { seesLimit } from "#security/permissions/rule-limits";
 import { viewOf } from "#security/permissions/view";
 import type { AdminServices } from "../admin-services.ts";
@@ -81,7 +81,9 @@ export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
     const asking = { levels: fullestLevels(uses.all), grantsMax: query.holders };
     const holders =
       query.holders > 0
-        ? await unlessSilent(askHolders(limitUsage.homes, asking, (call) => isWithin(limits, call)))
+        ? await unlessSilent(
+            askHolders(limitUsage.homes, asking, (call) => isWithinRestrictions(limits, call)),
+          )
         : undefined;
     const history = await limitUsage.history();
     // A pattern as written may name users of another tenant, so tokens with limits do not get it.

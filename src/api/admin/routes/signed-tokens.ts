@@ -23,11 +23,11 @@ import {
 } from "#runtime/streams/link-grants";
 import { readGrantMs } from "#runtime/streams/parameters";
 import type { StreamService } from "#runtime/streams/stream-service";
-import type { Proven } from "#security/auth/identity";
+import type { VerifiedIdentity } from "#security/auth/identity";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
-import { isPrefixWithin, isWithin } from "#security/permissions/limits";
+import { isPrefixWithin, isWithinRestrictions } from "#security/permissions/limits";
 import { mayUse } from "#security/permissions/roles";
-import type { Grant } from "#security/signing/grant";
+import type { SignedGrant } from "#security/signing/grant";
 import type { SigningKeys } from "#security/signing/signing-keys";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
@@ -80,7 +80,7 @@ const createStreamToken = route({
     if (typeof lastsMs === "string") throw new AdminError("INVALID_ARGUMENT", lastsMs);
     const { limits, roles } = identity;
     const owner = { service: STREAMS_SERVICE, scope: address.scope, key: address.name };
-    const fits = prefix === undefined ? isWithin : isPrefixWithin;
+    const fits = prefix === undefined ? isWithinRestrictions : isPrefixWithin;
     if (limits !== undefined && !fits(limits, owner)) throw outsideLimits(limits);
     if (kind === "append" && !mayUse(roles, INGRESS_OPERATIONS.call)) {
       const text = "A token that appends needs the role admin, or operator together with caller";
@@ -152,7 +152,7 @@ const createLink = route({
   async handle({ body: { action, value, ...members }, identity }, services) {
     const { limits } = identity;
     const { workflow: service, key, scope } = members;
-    if (limits && service !== undefined && !isWithin(limits, { service, key, scope })) {
+    if (limits && service !== undefined && !isWithinRestrictions(limits, { service, key, scope })) {
       throw outsideLimits(limits);
     }
     const handlers = new HandlerCache(() => services.registry.view());
@@ -209,7 +209,11 @@ export const signedTokenRoutes = [createStreamToken, createLink, rotateSigningKe
  * Caps the expiry of a link or stream token at the expiry of the token, session or certificate that
  * requested it.
  */
-function limitExpiry(wantedMs: number, { expiresAtMs }: Proven, { clock }: Services): number {
+function limitExpiry(
+  wantedMs: number,
+  { expiresAtMs }: VerifiedIdentity,
+  { clock }: Services,
+): number {
   if (clock.nowMs() < expiresAtMs) return Math.min(wantedMs, expiresAtMs);
   // An identity provider's token is accepted for a minute after it expires, to allow for clock
   // skew.
@@ -217,7 +221,7 @@ function limitExpiry(wantedMs: number, { expiresAtMs }: Proven, { clock }: Servi
   throw new AdminError("TOKEN_EXPIRED", text);
 }
 
-function sign(grant: Grant, services: Services): string {
+function sign(grant: SignedGrant, services: Services): string {
   requireKeys(services);
   return assertPresent(services.signing.keys.sign(grant), "the cluster has keys");
 }

@@ -19,7 +19,7 @@ import {
   type PartitionInspection,
   waitOf,
 } from "#runtime/partition/index";
-import { isWithin, type TokenRestrictions } from "#security/permissions/limits";
+import { isWithinRestrictions, type TokenRestrictions } from "#security/permissions/limits";
 import type { Moment } from "./invocation-view.ts";
 
 export interface Places {
@@ -81,7 +81,7 @@ export async function withHolders(
   const full = [...(places.tickets?.values() ?? [])].filter(({ cause }) => cause === "concurrency");
   if (homes === undefined || (hidesPlaces === true && limits === undefined)) return places;
   const query = { levels: [...new Set(full.map(({ path }) => path))], grantsMax: HOLDERS_MAX };
-  const holders = askHolders(homes, query, (target) => isWithin(limits, target));
+  const holders = askHolders(homes, query, (target) => isWithinRestrictions(limits, target));
   return { ...places, holders: await unlessSilent(holders) };
 }
 
@@ -101,7 +101,10 @@ async function findRunners(
   return new Map(
     Array.from(places, ([id, place]) => {
       const call = place.runner && calls.get(place.runner);
-      return [id, call && isWithin(limits, call.target) ? place : { ...place, runner: undefined }];
+      return [
+        id,
+        call && isWithinRestrictions(limits, call.target) ? place : { ...place, runner: undefined },
+      ];
     }),
   );
 }

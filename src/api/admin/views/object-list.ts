@@ -4,7 +4,11 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ListedObject } from "#core/api-types/views";
 import { splitInstance } from "#core/model/index";
 import type { InspectedPartition, PartitionInspection } from "#runtime/partition/index";
-import { isWithin, scopesWithin, type TokenRestrictions } from "#security/permissions/limits";
+import {
+  isWithinRestrictions,
+  scopesWithin,
+  type TokenRestrictions,
+} from "#security/permissions/limits";
 import type { Moment } from "./invocation-view.ts";
 import type { KeyQueues } from "./key-queue.ts";
 
@@ -57,7 +61,7 @@ export async function listObjects(
     last = instance;
     const named = splitInstance(instance);
     if (named.service !== service || !named.key.startsWith(prefix)) continue;
-    if ((scope !== null && named.scope !== scope) || !isWithin(limits, named)) continue;
+    if ((scope !== null && named.scope !== scope) || !isWithinRestrictions(limits, named)) continue;
     const object = await lineOf(partition, instance, { queues, tables });
     if (object !== undefined) objects.push(object);
     bytes += object?.state_bytes ?? 0;
@@ -81,9 +85,9 @@ export async function listWithin(
   const { service } = question;
   // Filter again here, because leaders of earlier versions ignore the limits.
   const shown = objects.filter(({ key, scope }) =>
-    isWithin(limits, { service, key, scope: scope ?? undefined }),
+    isWithinRestrictions(limits, { service, key, scope: scope ?? undefined }),
   );
-  const isNextOutside = next !== null && !isWithin(limits, splitInstance(next));
+  const isNextOutside = next !== null && !isWithinRestrictions(limits, splitInstance(next));
   return encodeJson({ objects: shown, next, isNextOutside } satisfies ObjectsAnswer);
 }
 

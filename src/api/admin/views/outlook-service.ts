@@ -10,7 +10,7 @@ import type { AuditRow } from "#core/api-types/audit";
 import type { FailingSchedule, Outlook, RecentChange } from "#core/api-types/overview";
 import { formatTime, type ScheduleStatus } from "#core/model/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
-import type { View } from "#security/permissions/view";
+import type { ClientView } from "#security/permissions/view";
 import type { AdminServices } from "../admin-services.ts";
 import { findEntries } from "../routes/audit-search.ts";
 import type { ComingTimers, TimersQuestion } from "./coming-timers.ts";
@@ -99,7 +99,7 @@ export class OutlookService {
    * @param services the services, restricted to what the client may see. A client with limits gets
    *   only its own schedules
    */
-  async answer(services: AdminServices, { limits, seesAudit }: View): Promise<Outlook> {
+  async answer(services: AdminServices, { limits, seesAudit }: ClientView): Promise<Outlook> {
     if (limits !== undefined) return (await this.#gather(services, true)).outlook;
     const [{ outlook: kept, entries }, failing] = await Promise.all([
       this.#share(services),

@@ -5,7 +5,11 @@ import { formatTime } from "#core/model/index";
 import { findSharedLimits } from "#runtime/calls/shared-limits";
 import { describeStall, type Stall } from "#runtime/partition/index";
 import type { SchemaView } from "#runtime/schema/index";
-import { isWithin, mayList, type TokenRestrictions } from "#security/permissions/limits";
+import {
+  isWithinRestrictions,
+  mayList,
+  type TokenRestrictions,
+} from "#security/permissions/limits";
 import { seesLimit } from "#security/permissions/rule-limits";
 
 const CAUSES_MAX = 50;
@@ -31,7 +35,8 @@ export function causesOfStalls(
   const isSeen = ({ kind, name, oldest, holders }: Stall) =>
     seesCount({ kind, name, oldest }) &&
     [oldest, ...holders.flatMap(({ call, awaited }) => (awaited ? [call, awaited] : [call]))].every(
-      (call) => (call === undefined ? limits === undefined : isWithin(limits, call.target)),
+      (call) =>
+        call === undefined ? limits === undefined : isWithinRestrictions(limits, call.target),
     );
   const longestFirst = stalls.filter(isSeen).sort((a, b) => b.waiting - a.waiting);
   return longestFirst.slice(0, CAUSES_MAX).map(causeOf);

@@ -5,7 +5,7 @@ import { ServerError } from "#core/errors/index";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { shuttingDown } from "#runtime/submit/routing-failure";
-import { feedFacts, printFacts } from "#security/audit/facts";
+import { feedAuditFields, printAuditFields } from "#security/audit/facts";
 import { NO_AUDIT } from "#security/audit/no-audit";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import type { RouteEnvironment } from "../http/environment.ts";
@@ -88,7 +88,7 @@ async function recordReader<T>(
     address: request.exchange.connection.remoteAddress,
     // Omit the details for anonymous readers, who could otherwise create unlimited entries by
     // varying the names.
-    ...(identity && printFacts(feedFacts(cursor, services))),
+    ...(identity && printAuditFields(feedAuditFields(cursor, services))),
   };
   return await feedAudit.record(event, open, (outcome) => {
     if (!("error" in outcome)) return {};

@@ -12,7 +12,7 @@ import reflection from "#proto/reflection.json" with { type: "json" };
 import struct from "#proto/struct.json" with { type: "json" };
 import wrappers from "#proto/wrappers.json" with { type: "json" };
 import type { HandlerCache } from "#runtime/calls/handler-cache";
-import { mayConcern, type TokenRestrictions } from "#security/permissions/limits";
+import { mayAllowService, type TokenRestrictions } from "#security/permissions/limits";
 import type { ContractSource, RouteEnvironment } from "../http/environment.ts";
 import {
   type DescribedFile,
@@ -158,12 +158,12 @@ export class Reflection {
   }
 
   #serviceNames(): readonly string[] {
-    return this.#handlers.serviceNames().filter((name) => mayConcern(this.#limits, name));
+    return this.#handlers.serviceNames().filter((name) => mayAllowService(this.#limits, name));
   }
 
   #knownContracts(): readonly Contract[] {
     const all = this.#contracts?.all() ?? [];
-    return all.filter(({ stored }) => mayConcern(this.#limits, stored.service));
+    return all.filter(({ stored }) => mayAllowService(this.#limits, stored.service));
   }
 
   #describe(service: string): DescribedFile {

@@ -3,7 +3,7 @@
 import type { Operation } from "#base/operation";
 import { badPathShape, methodNotAllowed, notFound } from "#runtime/submit/ingress-error";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
-import { mayConcern } from "#security/permissions/limits";
+import { mayAllowService } from "#security/permissions/limits";
 import { credentialsOf } from "../admit-request.ts";
 import { answerWithResult, type ResultMode, subjectOf, subjectOfId } from "./attach.ts";
 import { completeAwakeable } from "./awakeable.ts";
@@ -95,7 +95,8 @@ function health(
   if (authorizer === undefined) return jsonResponse({ services: names });
   const { reflect } = INGRESS_OPERATIONS;
   return authorizer.peek(reflect, credentialsOf(exchange, reflect)).then((identity) => {
-    const isShown = (name: string) => identity !== undefined && mayConcern(identity.limits, name);
+    const isShown = (name: string) =>
+      identity !== undefined && mayAllowService(identity.limits, name);
     return jsonResponse({ services: names.filter(isShown) });
   });
 }

@@ -9,7 +9,7 @@ import type { Identity } from "#security/auth/identity";
 import { STREAM_OPERATIONS } from "#security/permissions/ingress-operations";
 import { describeRefusal, scopesWithin } from "#security/permissions/limits";
 import { seesStream } from "#security/permissions/stream-limits";
-import { type Grant, SIGNED_TOKEN_PREFIX } from "#security/signing/grant";
+import { SIGNED_TOKEN_PREFIX, type SignedGrant } from "#security/signing/grant";
 import { admitRequest, credentialsOf, describeEnd } from "../admit-request.ts";
 import type { RouteAnswer, RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
@@ -36,7 +36,7 @@ export interface StreamAsked {
  * neither.
  */
 export interface StreamPass {
-  readonly grant?: Grant;
+  readonly grant?: SignedGrant;
   readonly caller?: Identity | undefined;
   /** Whether the token of a caller is still valid. */
   readonly isStillValid?: () => Promise<boolean>;
@@ -72,7 +72,7 @@ export class StreamAccess {
     return this.#environment.authorizer !== undefined || exchange.connection.port === "streams";
   }
 
-  #verify(asked: StreamAsked, token: string): Grant | Promise<Grant> {
+  #verify(asked: StreamAsked, token: string): SignedGrant | Promise<SignedGrant> {
     const refuse = (error: unknown): never => {
       if (!(error instanceof ServerError) || error.code !== "SIGNED_TOKEN_INVALID") throw error;
       const challenge = ["www-authenticate", "Bearer"];
@@ -86,7 +86,7 @@ export class StreamAccess {
     }
   }
 
-  #admitHolder(asked: StreamAsked, grant: Grant, answer: Answer): RouteAnswer {
+  #admitHolder(asked: StreamAsked, grant: SignedGrant, answer: Answer): RouteAnswer {
     const { exchange, target, operation } = asked;
     const problem = findGrantProblem(grant, asked);
     if (problem !== undefined) {
@@ -123,7 +123,7 @@ export class StreamAccess {
   #told(asked: StreamAsked, identity: Identity | undefined, error: IngressError): IngressError {
     const { exchange, target, operation } = asked;
     const credentials = { headers: {}, connection: exchange.connection, target: target.path };
-    this.#options.authorizer.tellRefusal({ operation, credentials, identity, code: error.code });
+    this.#options.authorizer.reportRefusal({ operation, credentials, identity, code: error.code });
     return error;
   }
 }
@@ -155,7 +155,7 @@ function findSignedToken({ exchange, target }: StreamAsked): string | undefined 
   return token?.startsWith(SIGNED_TOKEN_PREFIX) ? token : undefined;
 }
 
-function findGrantProblem(grant: Grant, asked: StreamAsked): string | undefined {
+function findGrantProblem(grant: SignedGrant, asked: StreamAsked): string | undefined {
   const { method } = asked.exchange;
   if (!covers(grant, asked.target.address)) return "The token is not for this stream";
   switch (grant.kind) {
@@ -170,7 +170,7 @@ function findGrantProblem(grant: Grant, asked: StreamAsked): string | undefined 
   }
 }
 
-function covers(grant: Grant, { scope, name }: StreamAddress): boolean {
+function covers(grant: SignedGrant, { scope, name }: StreamAddress): boolean {
   switch (grant.kind) {
     case "read":
     case "append":

@@ -1,5 +1,5 @@
 import type { StoredRun } from "#runtime/partition/stored-runs";
-import type { View } from "#security/permissions/view";
+import type { ClientView } from "#security/permissions/view";
 import { callTargetsOf } from "../call-targets.ts";
 import { TABLES } from "../catalogue.ts";
 import { conjuncts, type Expression, isPlain, parseQuery, type Query } from "../dialect/index.ts";
@@ -19,7 +19,7 @@ export interface LookUpOptions {
   readonly sources: TableSources;
   readonly facts: TableFacts;
   /** Defines what the caller may see. `sources` already apply its limits. */
-  readonly view: View;
+  readonly view: ClientView;
 }
 
 /** The result of trying to answer a statement on the node's event loop. */

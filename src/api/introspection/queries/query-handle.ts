@@ -1,5 +1,5 @@
 import type { StoredRun } from "#runtime/partition/stored-runs";
-import type { View } from "#security/permissions/view";
+import type { ClientView } from "#security/permissions/view";
 import { callTargetsOf } from "../call-targets.ts";
 import type { Request } from "../process/supervisor.ts";
 import { QueryError, sqlError, toQueryFailure } from "../query-error.ts";
@@ -35,7 +35,7 @@ export interface QueryHandleOptions {
   readonly format: QueryFormat;
   /** The sources already apply the limits of `view`. */
   readonly sources: TableSources;
-  readonly view: View;
+  readonly view: ClientView;
   readonly facts: TableFacts;
   /** The most rows that the query may read from one table. */
   readonly rowsMax: number;

@@ -1,6 +1,6 @@
 import type { DuckDBResult } from "@duckdb/node-api";
-import { isWithin, scopesWithin } from "#security/permissions/limits";
-import type { View } from "#security/permissions/view";
+import { isWithinRestrictions, scopesWithin } from "#security/permissions/limits";
+import type { ClientView } from "#security/permissions/view";
 import type { ResultColumn } from "../dialect/index.ts";
 import { JournalDecoder, type JournalRow } from "../journal-decoder.ts";
 import { isMemoryFull, tooLarge } from "../process/refusals.ts";
@@ -48,7 +48,7 @@ type Pages = readonly (readonly Cell[][])[];
 /** The dependencies of a `QuerySession`. */
 export interface Surroundings {
   /** Defines what the response may show. */
-  readonly view: View;
+  readonly view: ClientView;
   readonly settings: WorkerSettings;
   readonly databases: QueryDatabases;
   /** Without an index, all tables are filled with rows that the node reads. */
@@ -73,7 +73,7 @@ type ScanMessage = Exclude<ToSession, { readonly kind: "chunk-taken" }>;
 export class QuerySession {
   readonly #queryId: number;
   readonly #settings: WorkerSettings;
-  readonly #view: View;
+  readonly #view: ClientView;
   readonly #databases: QueryDatabases;
   readonly #sqlIndex: SqlIndex | undefined;
   readonly #send: (message: FromWorker) => void;
@@ -381,7 +381,7 @@ function isIndexed(scan: TableScan): boolean {
  * Returns filters that read whole scopes, so that every row that is read is counted. Returns
  * undefined if neither the statement nor the token is restricted to a list of scopes.
  */
-function scopeFiltersOf(scan: TableScan, limits: View["limits"]) {
+function scopeFiltersOf(scan: TableScan, limits: ClientView["limits"]) {
   const { filters } = scan;
   // Rows that fail these conditions would be read, and not counted.
   if (sourceOf(scan).indexed?.where !== undefined) return undefined;
@@ -389,7 +389,7 @@ function scopeFiltersOf(scan: TableScan, limits: View["limits"]) {
   const named = filters.flatMap(({ scope }) => scope ?? []);
   const scopes = named.length === filters.length ? named : scopesWithin(limits);
   const within = scopes?.filter((scope) =>
-    isWithin({ scopes: limits?.scopes }, { service: "", scope }),
+    isWithinRestrictions({ scopes: limits?.scopes }, { service: "", scope }),
   );
   return within?.map((scope) => ({ scope }));
 }

@@ -1,4 +1,4 @@
-import { type View, WHOLE_VIEW } from "#security/permissions/view";
+import { type ClientView, WHOLE_VIEW } from "#security/permissions/view";
 import {
   parseArrowType,
   type ResultColumn,
@@ -51,7 +51,7 @@ const REFUSED: readonly (readonly [pattern: RegExp, why: string])[] = [
 export function prepareStatement(
   text: string,
   nowMs: number,
-  view: View = WHOLE_VIEW,
+  view: ClientView = WHOLE_VIEW,
 ): PreparedStatement {
   const sql = stripComments(text)
     .trim()

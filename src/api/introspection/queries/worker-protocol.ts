@@ -1,7 +1,7 @@
 import process from "node:process";
 import type { IndexQuery } from "#core/filter-words/index";
 import type { TokenRestrictions } from "#security/permissions/limits";
-import type { View } from "#security/permissions/view";
+import type { ClientView } from "#security/permissions/view";
 import type { CallTargets } from "../call-targets.ts";
 import type { MemoryBudget } from "../process/memory-budget.ts";
 import type { Indexed } from "../process/refusals.ts";
@@ -59,7 +59,7 @@ export type ToWorker =
       /** The statement as text, or already prepared. */
       readonly statement: string | PreparedStatement;
       /** Defines what the response may show. */
-      readonly view: View;
+      readonly view: ClientView;
       readonly format: QueryFormat;
     }
   /** A page of a scan, by column. */

@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import { encodingOf } from "#base/decode-text";
 import { errorMessage } from "#base/error-message";
 import type { AuditHead, AuditPosition, AuditRow } from "#core/api-types/audit";
-import { ChainCheck, type KnownPlace } from "#security/audit/verify-chain";
+import { AuditChainVerifier, type KnownAuditPosition } from "#security/audit/verify-chain";
 import { adminCommand, type Run, runs } from "../../command.ts";
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
 import { nameOfInput } from "../../read-input.ts";
@@ -17,8 +17,8 @@ interface VerifyOptions {
 }
 
 /** The result of checking all entries. */
-type Checked = Pick<ChainCheck, "count" | "start" | "last" | "fault"> &
-  Partial<Pick<ChainCheck, "restoredAtMs" | "undoneBy">>;
+type Checked = Pick<AuditChainVerifier, "count" | "start" | "last" | "fault"> &
+  Partial<Pick<AuditChainVerifier, "restoredAtMs" | "undoneBy">>;
 
 /**
  * Maximum number of reads of the log. A read can be incomplete if retention removes entries
@@ -70,11 +70,11 @@ undone the known entry.`,
 
 async function checkCluster(
   run: Run<VerifyOptions>,
-  known: KnownPlace | undefined,
+  known: KnownAuditPosition | undefined,
 ): Promise<Checked> {
   for (let tries = 1; ; tries++) {
     const { start, end } = await run.client.call<AuditHead>("/stet/audit/head");
-    const check = new ChainCheck(known);
+    const check = new AuditChainVerifier(known);
     let atEnd: AuditPosition | undefined;
     for await (const lines of readLines(run.client, {})) {
       for (const line of lines) {
@@ -95,8 +95,11 @@ async function checkCluster(
   }
 }
 
-async function checkFile(file: string, known: KnownPlace | undefined): Promise<ChainCheck> {
-  const check = new ChainCheck(known);
+async function checkFile(
+  file: string,
+  known: KnownAuditPosition | undefined,
+): Promise<AuditChainVerifier> {
+  const check = new AuditChainVerifier(known);
   const input = Readable.from(decoded(file === "-" ? process.stdin : createReadStream(file)));
   try {
     for await (const line of createInterface({ input, crlfDelay: Infinity })) {
@@ -128,7 +131,7 @@ async function* decoded(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
 /**
  * @throws OperatorError if entries are damaged or missing, or the known entry cannot be confirmed
  */
-function requireWhole(check: Checked, known: KnownPlace | undefined): void {
+function requireWhole(check: Checked, known: KnownAuditPosition | undefined): void {
   const { fault, start, last, undoneBy } = check;
   if (fault !== undefined) throw damaged(`Line ${fault.line}: ${fault.problem}`);
   if (known === undefined) return;
@@ -148,7 +151,7 @@ function requireWhole(check: Checked, known: KnownPlace | undefined): void {
   }
 }
 
-function undone({ number }: KnownPlace, restore: AuditRow): OperatorError {
+function undone({ number }: KnownAuditPosition, restore: AuditRow): OperatorError {
   const { time, target, restored_moment: moment = "the restored moment" } = restore;
   const text =
     `Entry ${number} lay after the restored moment, so the restore has undone it and it cannot ` +
@@ -164,7 +167,10 @@ function undone({ number }: KnownPlace, restore: AuditRow): OperatorError {
  * Formats the checkpoint to pass to `--known` later. For a restored log it includes the time of the
  * last restore, so that this restore cannot later explain why the entry is missing.
  */
-function placeAfter({ last, restoredAtMs }: Checked, known?: KnownPlace): string | undefined {
+function placeAfter(
+  { last, restoredAtMs }: Checked,
+  known?: KnownAuditPosition,
+): string | undefined {
   const restored = restoredAtMs ?? known?.restoredAtMs;
   return last && `${last.number}:${last.hash}${restored === undefined ? "" : `:${restored}`}`;
 }
@@ -173,7 +179,7 @@ function damaged(text: string): OperatorError {
   return new OperatorError("AUDIT_LOG_DAMAGED", text);
 }
 
-function placeOf(text: string | undefined): KnownPlace | undefined {
+function placeOf(text: string | undefined): KnownAuditPosition | undefined {
   if (text === undefined) return undefined;
   const [, number, hash, restored] = /^(\d+):([0-9a-f]{64})(?::(\d+))?$/.exec(text) ?? [];
   const restoredAtMs = restored === undefined ? undefined : Number(restored);

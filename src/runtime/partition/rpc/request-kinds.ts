@@ -5,7 +5,7 @@ import type { IfContents, InvocationId } from "#core/model/index";
 import { allows, type FormatFeature } from "#core/records/formats";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { Encryption } from "#security/encryption/index";
-import type { Belongings } from "#security/permissions/limits";
+import type { RestrictedTarget } from "#security/permissions/limits";
 import type { PartitionRequest } from "../client.ts";
 import type { LoggedRequest } from "./build-command.ts";
 import { encryptImport } from "./encrypt-import.ts";
@@ -32,7 +32,7 @@ type Need = readonly [feature: FormatFeature, what: string];
  * The subject that a restricted token is checked against: a target, an invocation, or the whole
  * cluster, which such a token may not use.
  */
-export type Owner = Belongings | { readonly invocationId: InvocationId } | "cluster";
+export type Owner = RestrictedTarget | { readonly invocationId: InvocationId } | "cluster";
 
 interface RequestKind<Of> {
   /** Encrypts the user data in the request. */

@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from "vitest";
 import type { AuditBatch, AuditSegment } from "#core/state-machine/index";
 import { CRAMPED, TestPartition } from "#fixtures/partition";
-import { ChainCheck } from "#security/audit/verify-chain";
+import { AuditChainVerifier } from "#security/audit/verify-chain";
 
 const DAY_MS = 24 * 60 * 60_000;
 const MIB = 1024 * 1024;
@@ -50,8 +50,8 @@ async function shown(partition: TestPartition): Promise<string[]> {
   return rows.map(({ number, operation, result }) => `${number} ${operation} ${result}`);
 }
 
-function check(lines: readonly string[]): ChainCheck {
-  const chain = new ChainCheck();
+function check(lines: readonly string[]): AuditChainVerifier {
+  const chain = new AuditChainVerifier();
   for (const line of lines) chain.add(line);
   return chain;
 }

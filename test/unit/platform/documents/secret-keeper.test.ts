@@ -9,14 +9,14 @@ import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { SecretEncryptor } from "#platform/documents/secret-keeper";
 import { revealUri, SchemaRegistry } from "#runtime/schema/index";
 import { Encryption } from "#security/encryption/encryption";
-import { createKeyBook, ringOf } from "#security/encryption/key-book";
+import { createKeyDocument, keyRingOf } from "#security/encryption/key-book";
 import {
   FakeClock,
   SILENT_LOGGER as logger,
   MemoryDocuments,
 } from "../../../integration/admin/admin-harness.ts";
 
-const encryption = new Encryption(ringOf(createKeyBook("master", 0)), true);
+const encryption = new Encryption(keyRingOf(createKeyDocument("master", 0)), true);
 const URI = "http://shop/?code=hush-query";
 const ALL = ["hush-header", "hush-kafka", "hush-query", "hush-role", "hush-table"];
 let documents: MemoryDocuments;

@@ -21,7 +21,7 @@ import { CallResolver } from "#runtime/invoker/call-resolver";
 import type { AttemptInput } from "#runtime/invoker/index";
 import { type RuleBook, SchemaRegistry, SchemaSnapshot } from "#runtime/schema/index";
 import { Encryption } from "#security/encryption/encryption";
-import { activateKeys, createKeyBook, ringOf } from "#security/encryption/key-book";
+import { activateKeys, createKeyDocument, keyRingOf } from "#security/encryption/key-book";
 import {
   CountingRandom,
   FakeClock,
@@ -377,7 +377,10 @@ test("in format 5, the call of a schedule says that it asks its scope first", as
 test("a schedule with a damaged input does not stop the leader of its partition", async () => {
   const { register, registry } = await start();
   await register({ "stet.cost": "tokens={$.max}" });
-  const encryption = new Encryption(ringOf(activateKeys(createKeyBook("master", 0), true)), true);
+  const encryption = new Encryption(
+    keyRingOf(activateKeys(createKeyDocument("master", 0), true)),
+    true,
+  );
   const call = { ...schedule("a").call, service: "Model", handler: "ask", key: "k" };
   const sources = { schema: registry.view(), encryption, format: 6 };
   const costOf = (payload: Uint8Array) =>

@@ -5,7 +5,7 @@ import type { InvocationId } from "#core/model/index";
 import { FakeCluster, idIn } from "#fixtures/partition-cluster";
 import { bytes, request, target } from "#fixtures/partition-commands";
 import { Encryption } from "#security/encryption/encryption";
-import { activateKeys, createKeyBook, ringOf } from "#security/encryption/key-book";
+import { activateKeys, createKeyDocument, keyRingOf } from "#security/encryption/key-book";
 
 let cluster: FakeCluster;
 
@@ -17,7 +17,7 @@ beforeEach(async () => {
 afterEach(() => cluster.close());
 
 const newEncryption = () =>
-  new Encryption(ringOf(activateKeys(createKeyBook("master", 0), true)), true);
+  new Encryption(keyRingOf(activateKeys(createKeyDocument("master", 0), true)), true);
 
 const call = (id: InvocationId, handler = "echo", mode: "call" | "send" = "call") =>
   cluster.node(1).host.request(id, {

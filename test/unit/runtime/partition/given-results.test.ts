@@ -6,7 +6,7 @@ import { bytes, request, target } from "#fixtures/partition-commands";
 import type { PartitionRequest } from "#runtime/partition/index";
 import { requireFormat } from "#runtime/partition/rpc/request-kinds";
 import { Encryption } from "#security/encryption/encryption";
-import { createKeyBook, ringOf } from "#security/encryption/key-book";
+import { createKeyDocument, keyRingOf } from "#security/encryption/key-book";
 
 const invocationId = idIn(0, "first");
 const kept = { invocationId, deployment: { kind: "keep" } } as const;
@@ -30,7 +30,7 @@ test("a rerun notes its check of the state only when all nodes would keep the no
 
 test("a new input is encrypted, with the headers of the old one", async () => {
   const cluster = await FakeCluster.start();
-  cluster.encryption = new Encryption(ringOf(createKeyBook("master", 0)), true);
+  cluster.encryption = new Encryption(keyRingOf(createKeyDocument("master", 0)), true);
   const { host } = cluster.node(1);
   const headers = [
     ["x-user", "ada"],

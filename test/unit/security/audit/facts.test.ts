@@ -2,13 +2,13 @@ import { expect, test } from "vitest";
 import { connectionFacts, kafkaFacts, printFilter } from "#api/admin/route-facts";
 import { Secret } from "#base/secret";
 import { eventText } from "#security/audit/entry";
-import { printFacts } from "#security/audit/facts";
-import { factsOfTool } from "#security/audit/tool-facts";
+import { printAuditFields } from "#security/audit/facts";
+import { toolAuditFields } from "#security/audit/tool-facts";
 
 test("facts become a target and details", () => {
   const facts = { target: ["Shop", undefined, ["a", "b"], 2], keys: ["", "x*"], none: null };
 
-  expect(printFacts({ ...facts, public: false })).toEqual({
+  expect(printAuditFields({ ...facts, public: false })).toEqual({
     target: "Shop/a b/2",
     details: { keys: '"" x*', public: "false" },
   });
@@ -18,7 +18,7 @@ test("an entry stays small, and says what it leaves out", () => {
   const long = Array.from({ length: 1_000 }, () => "x".repeat(1_000));
   const many = Object.fromEntries(long.map((_, at) => [`fact${at}`, long]));
   const operation = { port: "admin", name: "a", access: "change" } as const;
-  const facts = printFacts({ ...many, target: [long, long] });
+  const facts = printAuditFields({ ...many, target: [long, long] });
 
   const text = eventText({ operation, identity: undefined, address: undefined, ...facts }, 0, 1);
 
@@ -29,7 +29,7 @@ test("an entry stays small, and says what it leaves out", () => {
 test("a request of a tool gives only what its service has named, and only plain values", () => {
   const request = { name: "nodes", version: { secret: 1 }, base64: "secret" };
 
-  expect(printFacts(factsOfTool("metadata.put", request))).toEqual({ target: "nodes" });
+  expect(printAuditFields(toolAuditFields("metadata.put", request))).toEqual({ target: "nodes" });
 });
 
 test("addresses come without their credentials", () => {
@@ -37,9 +37,10 @@ test("addresses come without their credentials", () => {
   const properties = { "bootstrap.servers": "a:1, me:secret@b:2", "sasl.password": "secret" };
 
   expect([
-    printFacts(connectionFacts({ uri, additional_headers: [["x-key", new Secret("secret")]] }))
-      .details,
-    printFacts(kafkaFacts(properties)).details,
+    printAuditFields(
+      connectionFacts({ uri, additional_headers: [["x-key", new Secret("secret")]] }),
+    ).details,
+    printAuditFields(kafkaFacts(properties)).details,
   ]).toEqual([
     { to: "https://shop.example:8443/v2", headers: "x-key" },
     { to: "a:1 b:2", properties: "bootstrap.servers sasl.password" },
@@ -49,7 +50,7 @@ test("addresses come without their credentials", () => {
 test("an entry says that a role is assumed, and not which one", () => {
   const arn = "arn:aws:lambda:us-east-1:123456789012:function:shop:1";
   const detailsOf = (role: string) =>
-    printFacts(connectionFacts({ arn, assume_role_arn: role })).details;
+    printAuditFields(connectionFacts({ arn, assume_role_arn: role })).details;
 
   expect(detailsOf("arn:aws:iam::123456789012:role/invoker")).toEqual({
     to: arn,

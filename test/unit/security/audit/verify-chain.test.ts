@@ -1,7 +1,7 @@
 // A known place in a log that was restored: undone by the restore, or replaced by somebody.
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { ChainCheck, type KnownPlace } from "#security/audit/verify-chain";
+import { AuditChainVerifier, type KnownAuditPosition } from "#security/audit/verify-chain";
 
 const timeOf = (second: number) => new Date(second * 1_000).toISOString();
 const change = (second: number, more = {}) => ({ time: timeOf(second), result: "done", ...more });
@@ -20,14 +20,14 @@ function chainOf(...entries: readonly object[]): string[] {
   });
 }
 
-function placeIn(lines: readonly string[], number: number): KnownPlace {
-  const check = new ChainCheck();
+function placeIn(lines: readonly string[], number: number): KnownAuditPosition {
+  const check = new AuditChainVerifier();
   for (const line of lines.slice(0, number)) check.add(line);
   return { number, hash: check.last?.hash ?? "", restoredAtMs: check.restoredAtMs };
 }
 
-function verdict(lines: readonly string[], known: KnownPlace): string {
-  const check = new ChainCheck(known);
+function verdict(lines: readonly string[], known: KnownAuditPosition): string {
+  const check = new AuditChainVerifier(known);
   for (const line of lines) check.add(line);
   return check.fault?.problem ?? (check.undoneBy ? `undone by ${check.undoneBy.number}` : "fine");
 }

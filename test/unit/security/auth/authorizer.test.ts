@@ -4,10 +4,10 @@ import { Secret } from "#base/secret";
 import { Authorizer, type AuthorizerOptions } from "#security/auth/authorizer";
 import {
   type Authenticator,
-  type Credentials,
   type Identity,
   NEVER_MS,
-  type Proven,
+  type RequestCredentials,
+  type VerifiedIdentity,
 } from "#security/auth/identity";
 import { knownTokens } from "#security/auth/known-tokens";
 import { LOCAL_SOCKET } from "#security/auth/local-socket";
@@ -24,7 +24,7 @@ const operation = {
   subject: "invocations",
   text: "Kill",
 } as const satisfies Operation;
-const BOB: Proven = {
+const BOB: VerifiedIdentity = {
   name: "bob",
   proof: "token",
   roles: ["reader"],
@@ -114,7 +114,7 @@ function createRatedAuthorizer(
   const clock = { timeMs: 0, nowMs: () => 0, monotonicMs: () => clock.timeMs };
   const rates = { usual: perSecond(2), onLimited: () => undefined };
   const { authorizer } = createAuthorizer(token, { clock, rates, ...options });
-  const countAdmitted = async (asked: Operation, credentials: Credentials = withSecret) => {
+  const countAdmitted = async (asked: Operation, credentials: RequestCredentials = withSecret) => {
     const tries = Array.from({ length: 10 }, async () => authorizer.admit(asked, credentials));
     return (await Promise.allSettled(tries)).filter(({ status }) => status === "fulfilled").length;
   };

@@ -2,8 +2,8 @@
 import { X509Certificate } from "node:crypto";
 import { beforeEach, expect, test } from "vitest";
 import {
-  type Announcement,
-  announce,
+  type AuthorityAnnouncement,
+  announceAuthorities,
   readAuthorities,
   splitCertificates,
 } from "#security/ca/authorities";
@@ -66,7 +66,7 @@ class TestNode {
 
   /** A new one each time, as after a restart. */
   get renewal(): AuthorityRenewal {
-    const askNodes = (announcement: Announcement | undefined) =>
+    const askNodes = (announcement: AuthorityAnnouncement | undefined) =>
       Promise.all(
         nodes.map(async (node) => ({
           name: node.name,
@@ -76,7 +76,7 @@ class TestNode {
     return new AuthorityRenewal({ ...this.options, isAllowed: () => isUpgraded, askNodes });
   }
 
-  answer(announcement: Announcement | undefined) {
+  answer(announcement: AuthorityAnnouncement | undefined) {
     const options = {
       folder: this.folder,
       logger: new FakeLogger(),
@@ -224,12 +224,12 @@ test("a node that joins in the middle trusts both authorities", async () => {
 test("a node follows neither a stranger's announcement nor an earlier one", async () => {
   const stranger = await createAuthority(2, clock);
   const forged = readAuthorities(`${first.files.get("authority")}${stranger.cert}`);
-  await second.answer(announce(forged as never, stranger.key));
+  await second.answer(announceAuthorities(forged as never, stranger.key));
   expect(second.trusted).toEqual([OLD]);
 
   const key = first.files.get("authorityKey") ?? "";
   await first.renewal.begin();
-  const earlier = announce(readAuthorities(first.files.get("authority")) as never, key);
+  const earlier = announceAuthorities(readAuthorities(first.files.get("authority")) as never, key);
   await first.renewal.switch();
   await second.answer(earlier);
   expect(second.trusted).toEqual([NEW, OLD]);

@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
 import { CertificateAuthority } from "#security/ca/authority";
-import { Renewal } from "#security/ca/renewal";
+import { CertificateRenewer } from "#security/ca/renewal";
 
 const DAY_MS = 86_400_000;
 const START_MS = Date.parse("2030-01-01T00:00:00Z");
@@ -34,7 +34,7 @@ test("a node renews its certificate after two thirds of its life, and tries unti
   const logger = { info: () => undefined, warn: () => undefined };
   const renew = (certificate: string) =>
     isReachable ? authority.renew(certificate) : Promise.reject(new Error("down"));
-  const renewal = new Renewal({ folder, clock, scheduler, logger, renew } as never);
+  const renewal = new CertificateRenewer({ folder, clock, scheduler, logger, renew } as never);
 
   const seen: number[] = [];
   for (const [day, isUp] of [

@@ -11,7 +11,7 @@ import type { Membership, NodeCalls } from "#cluster";
 import type { DocumentCopyReport } from "#platform/documents/document-copies";
 import type { DocumentStore, StoredDocument } from "#platform/documents/versioned-document";
 import { ClusterKeys } from "#security/encryption/cluster-keys";
-import type { KeyBook } from "#security/encryption/key-book";
+import type { KeyDocument } from "#security/encryption/key-book";
 import { openMasterKeys } from "#security/encryption/master-key";
 import { MemoryDocuments, SILENT_LOGGER } from "../../../integration/admin/admin-harness.ts";
 
@@ -272,7 +272,7 @@ test("a receipt that waits for the backups has a valid signature for earlier rel
   await expect(keys?.destroy("a")).rejects.toMatchObject({ code: "BACKUP_PENDING" });
 
   const stored = await nodes.documents.get("schema/keys");
-  const { destroyed, publicKey } = decodeJson<KeyBook>(stored?.contents ?? new Uint8Array());
+  const { destroyed, publicKey } = decodeJson<KeyDocument>(stored?.contents ?? new Uint8Array());
   const checks = destroyed.map(({ receipt, signature }) =>
     verify(null, Buffer.from(receipt), publicKey, Buffer.from(signature, "base64")),
   );

@@ -19,9 +19,9 @@ import { restate } from "#fixtures/restate-protocol";
 import { Encryption } from "#security/encryption/encryption";
 import {
   activateKeys,
-  createKeyBook,
+  createKeyDocument,
   destroyKey,
-  ringOf,
+  keyRingOf,
   rotateKey,
 } from "#security/encryption/key-book";
 
@@ -35,8 +35,8 @@ const failure = {
 };
 const headers = [{ key: "x-token", value: SECRET }];
 const owner = { clusterName: "test", clusterFingerprint: 1n };
-const book = activateKeys(createKeyBook("master", 0), true);
-const encryption = new Encryption(ringOf(book), true);
+const book = activateKeys(createKeyDocument("master", 0), true);
+const encryption = new Encryption(keyRingOf(book), true);
 
 type MessageName = keyof typeof restate;
 
@@ -270,10 +270,10 @@ test("a schedule adds the due time to a payload that it cannot read", () => {
 
 describe("keys", () => {
   const encrypt = (keys: typeof book, scope: string) =>
-    new Encryption(ringOf(keys), true).for(scope).value(bytes);
+    new Encryption(keyRingOf(keys), true).for(scope).value(bytes);
 
   test("what was encrypted before a rotation is read after it", () => {
-    const rotated = new Encryption(ringOf(rotateKey(book, "a")), true);
+    const rotated = new Encryption(keyRingOf(rotateKey(book, "a")), true);
     const [before, after] = [encrypt(book, "a"), rotated.for("a").value(bytes)];
 
     expect(before.subarray(6, 16)).not.toEqual(after.subarray(6, 16));
@@ -284,7 +284,7 @@ describe("keys", () => {
 
   test("nobody reads a scope whose key was destroyed, also what is encrypted later", () => {
     const destroyed = destroyKey(rotateKey(book, "a"), "a", owner, 0);
-    const rest = new Encryption(ringOf(destroyed), true);
+    const rest = new Encryption(keyRingOf(destroyed), true);
     const late = rest.for("a").value(bytes);
 
     for (const each of [encrypt(book, "a"), encrypt(rotateKey(book, "a"), "a"), late]) {
@@ -303,7 +303,7 @@ describe("keys", () => {
     const content = randomBytes(length);
     const encrypted = encryption.for("a").value(content);
     // Another node, which has not encrypted it.
-    const { decryptor } = new Encryption(ringOf(book), true);
+    const { decryptor } = new Encryption(keyRingOf(book), true);
     expect(Buffer.from(decryptor.value(encrypted)).equals(content)).toBe(true);
 
     const changed = Uint8Array.from(encrypted);

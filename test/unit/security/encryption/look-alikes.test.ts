@@ -12,10 +12,10 @@ import {
   shortenText,
 } from "#core/model/index";
 import { Encryption } from "#security/encryption/encryption";
-import { activateKeys, createKeyBook, ringOf } from "#security/encryption/key-book";
+import { activateKeys, createKeyDocument, keyRingOf } from "#security/encryption/key-book";
 
-const book = createKeyBook("master", 0);
-const encryption = new Encryption(ringOf(activateKeys(book, true)), true);
+const book = createKeyDocument("master", 0);
+const encryption = new Encryption(keyRingOf(activateKeys(book, true)), true);
 const { decryptor } = encryption;
 const STOLEN = encryption.for(undefined).text("password");
 const NOTHING = new Uint8Array();
@@ -95,12 +95,12 @@ test("counting a nonce up does not give what the node has encrypted next", () =>
 
 describe.each([
   ["has no keys yet", new Encryption(undefined, false)],
-  ["does not use its keys yet", new Encryption(ringOf(book), false)],
+  ["does not use its keys yet", new Encryption(keyRingOf(book), false)],
   [
     "has its keys put to use by a node of an earlier release",
-    new Encryption(ringOf({ ...book, isActive: true }), true),
+    new Encryption(keyRingOf({ ...book, isActive: true }), true),
   ],
-  ["has begun to encrypt later", new Encryption(ringOf(activateKeys(book, false)), true)],
+  ["has begun to encrypt later", new Encryption(keyRingOf(activateKeys(book, false)), true)],
 ])("a cluster that %s", (_, later) => {
   test.each([...Object.values(ENCRYPTED_KINDS), 0])(
     "keeps bytes with the mark and kind %i",
@@ -118,7 +118,7 @@ describe.each([
 });
 
 test("a cluster that has begun to encrypt later still notices damage to what it has encrypted", () => {
-  const later = new Encryption(ringOf(activateKeys(book, false)), true);
+  const later = new Encryption(keyRingOf(activateKeys(book, false)), true);
   later.requireKey("a");
 
   for (const scope of ["a", undefined]) {

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Operation } from "#base/operation";
 import type { RoleRules } from "#core/model/role-names";
 import { describeRights, matchRights, rightsFor } from "#security/permissions/grants";
-import { isWithin } from "#security/permissions/limits";
+import { isWithinRestrictions } from "#security/permissions/limits";
 import { mayUse } from "#security/permissions/roles";
 
 const RULES: RoleRules = {
@@ -40,7 +40,7 @@ test("groups add up, and the services of one do not reach the scope of another",
   const reached = (operation: Operation) =>
     ["a.Cart a", "b.Cart b", "a.Cart b", "c.Cart c", "d.Cart d"].filter((each) => {
       const [service = "", scope] = each.split(" ");
-      return isWithin(rightsFor(rights, operation).limits, { service, scope });
+      return isWithinRestrictions(rightsFor(rights, operation).limits, { service, scope });
     });
 
   expect(reached(KILL)).toEqual(["a.Cart a", "b.Cart b"]);

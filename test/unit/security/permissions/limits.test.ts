@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { fitsPattern } from "#base/fits-pattern";
-import { isWithin, keysWithin, mayList } from "#security/permissions/limits";
+import { isWithinRestrictions, keysWithin, mayList } from "#security/permissions/limits";
 import { seesLimit, seesRule } from "#security/permissions/rule-limits";
 
 test.each([
@@ -21,12 +21,12 @@ test.each([
 
 test("everything has to fit, and what has no key fits only patterns that say so", () => {
   const limits = { services: ["Shop*", "Till"], keys: ["user-*"] };
-  expect(isWithin(limits, { service: "Till", key: "user-1", scope: "eu" })).toBe(true);
-  expect(isWithin(limits, { service: "Bank", key: "user-1" })).toBe(false);
-  expect(isWithin(limits, { service: "Till", key: "admin" })).toBe(false);
-  expect(isWithin(limits, { service: "Till" })).toBe(false);
-  expect(isWithin({ keys: ["user-*", ""] }, { service: "Till" })).toBe(true);
-  expect(isWithin(undefined, { service: "Till" })).toBe(true);
+  expect(isWithinRestrictions(limits, { service: "Till", key: "user-1", scope: "eu" })).toBe(true);
+  expect(isWithinRestrictions(limits, { service: "Bank", key: "user-1" })).toBe(false);
+  expect(isWithinRestrictions(limits, { service: "Till", key: "admin" })).toBe(false);
+  expect(isWithinRestrictions(limits, { service: "Till" })).toBe(false);
+  expect(isWithinRestrictions({ keys: ["user-*", ""] }, { service: "Till" })).toBe(true);
+  expect(isWithinRestrictions(undefined, { service: "Till" })).toBe(true);
 });
 
 const EITHER = { anyOf: [{ services: ["Chat"], scopes: ["acme"] }, { scopes: ["eu"] }] };

@@ -5,9 +5,9 @@ import { FOLLOWED_DOCUMENTS, restoresNewestVersion } from "#platform/documents/d
 import { SecretEncryptor } from "#platform/documents/secret-keeper";
 import type { DocumentStore } from "#platform/documents/versioned-document";
 import { Encryption } from "#security/encryption/encryption";
-import { createKeyBook, ringOf } from "#security/encryption/key-book";
+import { createKeyDocument, keyRingOf } from "#security/encryption/key-book";
 import { isPrefixWithin } from "#security/permissions/limits";
-import type { Grant } from "#security/signing/grant";
+import type { SignedGrant } from "#security/signing/grant";
 import { SigningKeys } from "#security/signing/signing-keys";
 import {
   SILENT_LOGGER as logger,
@@ -15,8 +15,8 @@ import {
 } from "../../../integration/admin/admin-harness.ts";
 
 const NAME = "access/signing-keys";
-const READ: Grant = { kind: "read", scope: "acme", name: "chat/7", expiresAtMs: 1_000 };
-const WRITER: Grant = { kind: "writer", scope: "acme", name: "chat/7", writer: "w" };
+const READ: SignedGrant = { kind: "read", scope: "acme", name: "chat/7", expiresAtMs: 1_000 };
+const WRITER: SignedGrant = { kind: "writer", scope: "acme", name: "chat/7", writer: "w" };
 
 async function open(
   documents: DocumentStore = new MemoryDocuments(),
@@ -27,7 +27,7 @@ async function open(
   const random = { nextBelow: () => 0, nextBytes: (count: number) => randomBytes(count) };
   const keys = await SigningKeys.open({ documents, secrets, clock, random, logger });
   await keys.create();
-  const sign = (grant: Grant) => keys.sign(grant) ?? "";
+  const sign = (grant: SignedGrant) => keys.sign(grant) ?? "";
   return { keys, time, sign, verify: async (token: string) => keys.verify(token) };
 }
 
@@ -130,7 +130,7 @@ test("a cluster that begins to encrypt encrypts both keys, and its tokens stay",
   const stored = async () => `${Buffer.from((await documents.get(NAME))?.contents ?? [])}`;
   const token = (await open(documents)).sign(READ);
   const { shared, steps } = JSON.parse(await stored()).keys;
-  const { secrets: cipher } = new Encryption(ringOf(createKeyBook("master", 0)), true);
+  const { secrets: cipher } = new Encryption(keyRingOf(createKeyDocument("master", 0)), true);
   const secrets = new SecretEncryptor({ cipher: () => cipher, format: () => 5 });
   const node = await open(documents, secrets);
 

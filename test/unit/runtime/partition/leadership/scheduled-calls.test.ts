@@ -17,7 +17,7 @@ import { ScheduleRunner } from "#runtime/partition/leadership/schedule-runner";
 import { type BuildContext, buildCommand } from "#runtime/partition/rpc/build-command";
 import { SchemaRegistry } from "#runtime/schema/index";
 import { Encryption } from "#security/encryption/encryption";
-import { activateKeys, createKeyBook, ringOf } from "#security/encryption/key-book";
+import { activateKeys, createKeyDocument, keyRingOf } from "#security/encryption/key-book";
 import {
   CountingRandom,
   FakeClock,
@@ -50,7 +50,7 @@ async function start(metadata: Metadata, { format = 6, isEncrypted = false } = {
   };
   await register(metadata);
   const partition = await TestPartition.open(ROOMY, new MemoryEngine(), () => false);
-  const keys = () => ringOf(activateKeys(createKeyBook("master", 0), true));
+  const keys = () => keyRingOf(activateKeys(createKeyDocument("master", 0), true));
   const encryption = isEncrypted ? new Encryption(keys(), true) : undefined;
   const clock = { nowMs: () => partition.nowMs, monotonicMs: () => 0 };
   const calls: InvocationRequest[] = [];
