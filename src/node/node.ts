@@ -155,7 +155,7 @@ class StetNode {
     this.#options = options;
     this.#ingressUrl = urlOf(host, port);
     this.#deployments = new Deployments(options, () => this.#partitions.schema(), {
-      homeBuckets: (service) => this.#partitions.host?.homeBuckets(service),
+      localBuckets: (service) => this.#partitions.host?.localBuckets(service),
       builtIn: (request, call) => this.#partitions.builtIn(request, call),
     });
     const { invoker } = this.#deployments;
@@ -276,9 +276,16 @@ class StetNode {
     this.#cluster = cluster;
     const { invoker } = this.#deployments;
     const dataDirectory = configuration.node.baseFolder;
-    const scheduleTroubles = () => this.#partitions.host?.scheduleTroubles() ?? [];
+    const scheduleTroubles = () => this.#partitions.host?.scheduleProblems() ?? [];
     const queryBytes = () => this.#introspection?.residentBytes() ?? 0;
-    const watched = { cluster, invoker, scheduleTroubles, dataDirectory, queryBytes, world };
+    const watched = {
+      cluster,
+      invoker,
+      scheduleProblems: scheduleTroubles,
+      dataDirectory,
+      queryBytes,
+      world,
+    };
     const reportFeatures = () => {
       for (const feature of this.#features) feature.reportConditions?.();
     };

@@ -12,16 +12,16 @@ import type { ObjectRule } from "#core/state-machine/objects/catalogue";
 import { findContractMismatches } from "#runtime/schema/contract-templates";
 import {
   currentReports,
+  type FlowRule,
   findFlowProblems,
   fixedLimits,
   impliedRules,
-  type Rule,
-  type RuleBook,
+  type RuleDocument,
   type SchemaSnapshot,
   servingRevisions,
   zoneOffsets,
 } from "#runtime/schema/index";
-import { findIdleMetadata } from "#runtime/schema/metadata-warnings";
+import { findIneffectiveMetadata } from "#runtime/schema/metadata-warnings";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 
 interface Present {
@@ -30,7 +30,7 @@ interface Present {
   readonly nowMs: number;
 }
 
-export function partitionRules(book: RuleBook, present: Present): readonly PartitionRule[] {
+export function partitionRules(book: RuleDocument, present: Present): readonly PartitionRule[] {
   const limits = book.rules.map((rule) => limitOf(rule, present));
   return [...limits, ...book.pausedQueues.map(pauseOf)].filter((rule) => rule !== undefined);
 }
@@ -39,7 +39,7 @@ export function partitionRules(book: RuleBook, present: Present): readonly Parti
  * Returns the rules that `stet.concurrency` and `stet.rate` declare, except where an operator has a
  * rule with the same pattern.
  */
-export function declaredRules(book: RuleBook, schema: SchemaSnapshot): readonly LimitRule[] {
+export function declaredRules(book: RuleDocument, schema: SchemaSnapshot): readonly LimitRule[] {
   if (schema.allowsFlow?.() === false) return [];
   const taken = new Set(book.rules.map(({ pattern }) => pattern));
   return impliedRules(schema.callableServices()).filter(({ pattern }) => !taken.has(pattern));
@@ -89,7 +89,7 @@ export function ignoredMetadata(schema: SchemaSnapshot): readonly { readonly det
 export function unknownMetadata(schema: SchemaSnapshot): readonly ConditionFinding[] {
   return byService(
     servingRevisions(schema).flatMap((revision) =>
-      findIdleMetadata(revision).map((text) => ({ service: revision.service.name, text })),
+      findIneffectiveMetadata(revision).map((text) => ({ service: revision.service.name, text })),
     ),
   );
 }
@@ -98,7 +98,7 @@ export function unknownMetadata(schema: SchemaSnapshot): readonly ConditionFindi
  * Returns findings for the units and limits that appear only in the rules, or only in the metadata.
  */
 export function unmatchedLimits(
-  book: RuleBook,
+  book: RuleDocument,
   schema: SchemaSnapshot,
 ): readonly ConditionFinding[] {
   if (schema.allowsFlow?.() === false) return [];
@@ -133,7 +133,7 @@ function byService(
 }
 
 /** Converts a rule for the partitions. Returns undefined if it is disabled or sets no limit. */
-function limitOf(rule: Rule, { format, nowMs }: Present): LimitRule | undefined {
+function limitOf(rule: FlowRule, { format, nowMs }: Present): LimitRule | undefined {
   const { pattern, concurrency, flow, disabled } = rule;
   if (disabled || (concurrency === undefined && flow === undefined)) return undefined;
   // A node may receive a rule before it learns of the format that allowed the rule.

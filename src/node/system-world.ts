@@ -3,7 +3,7 @@ import process from "node:process";
 import { systemScheduler } from "#async/timers";
 import { systemClock, systemRandom } from "#cluster";
 import { openRocksDbEngine } from "#engine";
-import { createTransport, Suspects } from "#runtime/invoker/index";
+import { CrashSuspects, createTransport } from "#runtime/invoker/index";
 import { createProcessReader } from "./health/process-conditions.ts";
 import { createLoadMeter } from "./metrics/load-meter.ts";
 import { SystemPorts } from "./ports/system-ports.ts";
@@ -20,7 +20,7 @@ export const systemWorld: NodeWorld = {
     openEngine: openRocksDbEngine,
     remove: (folder) => rmSync(folder, { recursive: true, force: true }),
   },
-  openSuspects: (folder) => new Suspects(folder),
+  openSuspects: (folder) => new CrashSuspects(folder),
   connect: createTransport,
   watchProcess: createProcessReader,
   openPorts: (options) => new SystemPorts(options),

@@ -13,7 +13,7 @@ import type { openRocksDbEngine } from "#engine";
 import type { StetConfiguration } from "#platform/config/index";
 import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { ObjectStore } from "#platform/object-store/object-store";
-import type { createTransport, Suspects } from "#runtime/invoker/index";
+import type { CrashSuspects, createTransport } from "#runtime/invoker/index";
 import type { Authorizer } from "#security/auth/authorizer";
 import type { NodeJoinRequest } from "#security/ca/authority";
 import type { createProcessReader } from "./health/process-conditions.ts";
@@ -42,7 +42,7 @@ export interface NodeWorld {
    * Opens the folder that records which invocation's message crashed the process. Returns undefined
    * in a world where no message can.
    */
-  openSuspects(folder: string): Suspects | undefined;
+  openSuspects(folder: string): CrashSuspects | undefined;
   /** Creates the transport to a deployment. */
   readonly connect: typeof createTransport;
   /** Creates a function that reads the process's usage of the machine's resources. */

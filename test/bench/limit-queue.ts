@@ -15,7 +15,7 @@ import { openRocksDbEngine } from "#engine";
 import { limitRule } from "#fixtures/limit-partitions";
 import { PARTITION_ID, RELEASED } from "#fixtures/partition";
 import { remote } from "#fixtures/partition-commands";
-import { cacheRooms } from "#runtime/partition-store/cache-budgets";
+import { createCacheBudgets } from "#runtime/partition-store/cache-budgets";
 import { PartitionStore, StoreFlusher } from "#runtime/partition-store/index";
 
 const MESSAGES_PER_RECORD = 100;
@@ -36,7 +36,7 @@ if (values.help === true) {
 
 const directory = mkdtempSync(`${tmpdir()}/stet-limit-queue-`);
 const engine = await openRocksDbEngine(directory);
-const options = { engine, partitionId: PARTITION_ID, rooms: cacheRooms(), ...RELEASED };
+const options = { engine, partitionId: PARTITION_ID, budgets: createCacheBudgets(), ...RELEASED };
 const store = await PartitionStore.open({ ...options, isLocal: () => false });
 const flusher = new StoreFlusher(engine);
 flusher.add(store);

@@ -8,7 +8,7 @@ import { deflateSync, gzipSync } from "node:zlib";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { decodeJson } from "#base/json-bytes";
 import { anyOf } from "#fixtures/partition-commands";
-import { withNotes } from "#runtime/partition/leadership/event-notes";
+import { adaptEventsToFormat } from "#runtime/partition/leadership/event-notes";
 import { DataDirectory } from "../../cluster/membership/data-directory.ts";
 import { BackedUpBank, type BankOptions } from "./nodes/backed-up-bank.ts";
 import { type Handler, TerminalError } from "./nodes/sim-attempt.ts";
@@ -163,8 +163,8 @@ test("until the upgrade is finished, no record has the earlier races of a handle
   const earlierRaces = anyOf([], [17]);
   const event = { kind: "suspend", future: anyOf([1]), recordEvent: true, earlierRaces } as const;
 
-  expect(withNotes([event], 5)).toEqual([{ ...event, earlierRaces: undefined }]);
-  expect(withNotes([event], 6)).toEqual([event]);
+  expect(adaptEventsToFormat([event], 5)).toEqual([{ ...event, earlierRaces: undefined }]);
+  expect(adaptEventsToFormat([event], 6)).toEqual([event]);
 });
 
 test("a packed body is unpacked within max_bytes", async () => {

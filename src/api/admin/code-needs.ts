@@ -18,7 +18,7 @@ import {
   type ServiceType,
 } from "#core/model/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
-import { candidatesOf } from "#runtime/schema/latest-services";
+import { canaryDeploymentsOf } from "#runtime/schema/latest-services";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices } from "./admin-services.ts";
 import { askThrough } from "./ask-rows.ts";
@@ -68,7 +68,7 @@ export async function findNeeds(
   const same = Map.groupBy(placed, ({ count, example, ...rest }) => JSON.stringify(rest));
   const needs = [...same.values()].map((all) => ({ ...(all[0] as CodeNeed), count: sumOf(all) }));
   const latest = schema.latestRevisions().map(({ deployment }) => deployment);
-  const active = new Set([...latest, ...candidatesOf(schema.document)].map(({ id }) => id));
+  const active = new Set([...latest, ...canaryDeploymentsOf(schema.document)].map(({ id }) => id));
   const byDeployment = Map.groupBy(needs, ({ deployment }) => deployment);
   const deployments = schema.document.deployments.map(({ id }) =>
     stateOf(id, active.has(id), byDeployment.get(id) ?? []),

@@ -2,7 +2,7 @@ import type { Secret } from "#base/secret";
 import type { DeploymentReply, ServiceReply } from "#core/api-types/registry";
 import type { ReleaseSummary } from "#core/api-types/releases";
 import {
-  type Rule,
+  type FlowRule,
   revealUri,
   type SchemaSnapshot,
   ServiceReports,
@@ -80,7 +80,7 @@ export function deploymentSummary(
 export function deploymentDetails(
   deployment: StoredDeployment,
   snapshot: SchemaSnapshot,
-  { hidesSecrets = false, rules }: { hidesSecrets?: boolean; rules?: readonly Rule[] },
+  { hidesSecrets = false, rules }: { hidesSecrets?: boolean; rules?: readonly FlowRule[] },
 ): DeploymentReply<ServiceReply> {
   const body = deploymentBody(deployment, servicesOf(deployment, snapshot, rules), hidesSecrets);
   return { ...body, release: releaseOf(deployment, snapshot) };
@@ -106,7 +106,7 @@ function releaseOf(
 export function servicesOf(
   deployment: StoredDeployment,
   snapshot: SchemaSnapshot,
-  rules: readonly Rule[] | undefined,
+  rules: readonly FlowRule[] | undefined,
 ): readonly ServiceReply[] {
   const revisions = deployment.services.map((service) => ({ deployment, service }));
   const reports = new ServiceReports(snapshot, rules, revisions);

@@ -1,7 +1,7 @@
 /** The invocations that a rollback has left on a deployment. */
 import type { InvocationId } from "#core/model/index";
-import type { AskRows } from "#runtime/replay-check/index";
-import { listOf } from "#runtime/replay-check/recorded-calls";
+import type { QueryRows } from "#runtime/replay-check/index";
+import { sqlListOf } from "#runtime/replay-check/recorded-calls";
 import { lastChangeOf, type Release } from "#runtime/schema/release";
 
 export interface LeftInvocation {
@@ -26,21 +26,21 @@ const COLUMNS =
  * because nothing records which side it was paused on.
  */
 export async function findLeft(
-  ask: AskRows,
+  ask: QueryRows,
   release: Release,
   { after = "", limit }: { readonly after?: string | undefined; readonly limit: number },
 ): Promise<{ readonly page: readonly LeftInvocation[]; readonly remaining: number }> {
-  const id = listOf([release.deploymentId]);
+  const id = sqlListOf([release.deploymentId]);
   const [start, end] = [release.history[0], lastChangeOf(release)].map(({ atMs }) =>
-    listOf([new Date(atMs).toISOString()]),
+    sqlListOf([new Date(atMs).toISOString()]),
   );
   const unpinned =
     `(status = 'running' AND last_attempt_deployment_id = ${id}) OR (status = 'paused' AND ` +
-    `target_service_name IN (${listOf(release.services)}) AND modified_at >= ${start} AND ` +
+    `target_service_name IN (${sqlListOf(release.services)}) AND modified_at >= ${start} AND ` +
     `running_at <= ${end})`;
   const rows = await ask<LeftInvocation & { readonly total: number }>(
     `SELECT ${COLUMNS}, count(*) OVER () AS total FROM sys_invocation ` +
-      `WHERE status <> 'completed' AND id > ${listOf([after])} AND (pinned_deployment_id = ${id} ` +
+      `WHERE status <> 'completed' AND id > ${sqlListOf([after])} AND (pinned_deployment_id = ${id} ` +
       `OR (pinned_deployment_id IS NULL AND (${unpinned}))) ORDER BY id LIMIT ${limit}`,
   );
   return { page: rows, remaining: Number(rows[0]?.total ?? 0) - rows.length };
@@ -48,11 +48,11 @@ export async function findLeft(
 
 /** Rereads the given invocations, leaving out those that have completed. */
 export function readAgain(
-  ask: AskRows,
+  ask: QueryRows,
   ids: readonly InvocationId[],
 ): Promise<readonly LeftInvocation[]> {
   return ask(
-    `SELECT ${COLUMNS} FROM sys_invocation WHERE id IN (${listOf(ids)}) AND status <> 'completed'`,
+    `SELECT ${COLUMNS} FROM sys_invocation WHERE id IN (${sqlListOf(ids)}) AND status <> 'completed'`,
   );
 }
 
@@ -60,13 +60,13 @@ export function readAgain(
  * Returns the invocations whose last pause was caused by a failure, and not only by an operator.
  */
 export async function findPausedByFailure(
-  ask: AskRows,
+  ask: QueryRows,
   ids: readonly InvocationId[],
 ): Promise<ReadonlySet<InvocationId>> {
   if (ids.length === 0) return new Set();
   const rows = await ask<{ readonly id: InvocationId }>(
     "SELECT id FROM (SELECT id, event_json, row_number() OVER (PARTITION BY id ORDER BY " +
-      `appended_at DESC) AS place FROM sys_journal_events WHERE id IN (${listOf(ids)}) ` +
+      `appended_at DESC) AS place FROM sys_journal_events WHERE id IN (${sqlListOf(ids)}) ` +
       "AND event_type = 'Paused') AS pauses WHERE place = 1 AND event_json LIKE '%\"error_code\"%'",
   );
   return new Set(rows.map(({ id }) => id));

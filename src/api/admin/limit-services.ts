@@ -2,12 +2,12 @@ import { type IndexQuery, isPayloadField } from "#core/filter-words/index";
 import type { InvocationId } from "#core/model/index";
 import {
   type ChangeReader,
-  limitClient,
   outsideLimits,
   type PartitionClient,
   type PartitionInspection,
+  restrictClient,
 } from "#runtime/partition/index";
-import { limitSnapshot, type SchemaRegistry } from "#runtime/schema/index";
+import { filterSnapshot, type SchemaRegistry } from "#runtime/schema/index";
 import type { Identity } from "#security/auth/identity";
 import {
   isWithinRestrictions,
@@ -35,10 +35,10 @@ export function servicesFor(services: AllServices, identity: Identity): AllServi
   const sendCall: AdminServices["sendCall"] = (call) => services.sendCall(call, identity);
   if (limits === undefined) return { ...services, introspection, sendCall };
   const { registry, live, schedules, changes } = services;
-  const partitions = limitClient(services.partitions, limits);
+  const partitions = restrictClient(services.partitions, limits);
   const name = JSON.stringify(limits);
   const limitedRegistry: Pick<SchemaRegistry, "view"> = {
-    view: () => limitSnapshot(registry.view(), (service) => mayAllowService(limits, service)),
+    view: () => filterSnapshot(registry.view(), (service) => mayAllowService(limits, service)),
   };
   return {
     ...services,
@@ -102,8 +102,8 @@ function withoutPayloads(question: IndexQuery): IndexQuery {
 /** Wraps a change reader so that it reports that something has changed, but no invocation ids. */
 function withoutIds(reader: ChangeReader): ChangeReader {
   return {
-    get hasNews() {
-      return reader.hasNews;
+    get hasChanges() {
+      return reader.hasChanges;
     },
     next: async () => (await reader.next()) && { ids: [], isPartial: true },
     close: () => reader.close(),

@@ -9,7 +9,7 @@ import { errorMessage } from "#base/error-message";
 import type { InvocationMove, MoveOutcome } from "#core/api-types/releases";
 import type { InvocationId } from "#core/model/index";
 import type { DeploymentChoice } from "#runtime/partition/index";
-import type { AskRows, ReplayedCall } from "#runtime/replay-check/index";
+import type { QueryRows, ReplayedCall } from "#runtime/replay-check/index";
 import type { DiscoveredDeployment, StoredDeployment } from "#runtime/schema/index";
 import type { AdminServices } from "./admin-services.ts";
 import { runOne } from "./bulk/verbs.ts";
@@ -34,7 +34,7 @@ type Result = Pick<InvocationMove, "outcome" | "reason">;
 export class MoveBack {
   readonly #services: AdminServices;
   readonly #client: Client;
-  readonly #ask: AskRows;
+  readonly #ask: QueryRows;
   readonly #schema: ReturnType<AdminServices["registry"]["view"]>;
   readonly #discovered = new Map<string, DiscoveredDeployment>();
   readonly #results = new Map<InvocationId, Result>();
@@ -43,7 +43,7 @@ export class MoveBack {
   /** The invocations that this request has paused, and must resume in any case. */
   readonly #paused = new Set<InvocationId>();
 
-  constructor(services: AdminServices, client: Client, ask: AskRows) {
+  constructor(services: AdminServices, client: Client, ask: QueryRows) {
     this.#services = services;
     this.#client = client;
     this.#ask = ask;

@@ -1,6 +1,6 @@
 /** The schema of a gradual release in requests, both for a registration and for a later change. */
 import { z } from "zod";
-import type { ReleaseWish } from "#runtime/schema/release-changes";
+import type { RequestedReleaseSettings } from "#runtime/schema/release-changes";
 import { durationSchema } from "./duration-schema.ts";
 
 const STEPS_MAX = 20;
@@ -44,7 +44,7 @@ export const releaseSchema = z
     error: "give `percent` or `steps`, and not both",
   });
 
-export function wishOf(body: z.output<typeof releaseSchema>): ReleaseWish {
+export function wishOf(body: z.output<typeof releaseSchema>): RequestedReleaseSettings {
   const wish = {
     percent: body.percent,
     steps: body.steps,
@@ -52,6 +52,6 @@ export function wishOf(body: z.output<typeof releaseSchema>): ReleaseWish {
     callsMin: body.min_calls,
     rollsBack: body.auto_rollback,
     slowdownMax: body.max_slowdown,
-  } satisfies Record<keyof ReleaseWish, unknown>;
+  } satisfies Record<keyof RequestedReleaseSettings, unknown>;
   return Object.fromEntries(Object.entries(wish).filter(([, value]) => value !== undefined));
 }

@@ -11,7 +11,7 @@ import {
   type SettingValue,
 } from "#core/model/index";
 import {
-  limited,
+  capAtMaximum,
   resolveServiceOptions,
   type SchemaMaxima,
   type SchemaSnapshot,
@@ -86,7 +86,7 @@ export function handlerBody(
     metadata: unlessEmpty(handler.metadata),
     ...settingsBody(({ key, isForWorkflows }) => {
       const isUnused = key === "inactivityTimeoutMs" && isRequestResponse;
-      return isUnused || isForWorkflows ? undefined : limited(options[key], key, maxima);
+      return isUnused || isForWorkflows ? undefined : capAtMaximum(options[key], key, maxima);
     }),
     enable_lazy_state: options.lazyState,
     state_preload_policy: preloadBody(statePreloadOf(options)),
@@ -144,7 +144,7 @@ function infoOf(
     });
   }
   for (const { key, name } of SERVICE_SETTINGS) {
-    if (limited(options[key], key, maxima) === options[key]) continue;
+    if (capAtMaximum(options[key], key, maxima) === options[key]) continue;
     info.push({
       code: "RT0022",
       message: `The configured ${name} is clamped to the maximum server limit.`,

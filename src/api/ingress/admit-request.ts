@@ -3,7 +3,7 @@
 import type { Operation } from "#base/operation";
 import { ServerError } from "#core/errors/index";
 import type { ServerExchange } from "#platform/listener/server-exchange";
-import { limitClient } from "#runtime/partition/index";
+import { restrictClient } from "#runtime/partition/index";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError } from "#runtime/submit/ingress-error";
 import type { AuditEnd } from "#security/audit/audit-log";
@@ -117,7 +117,7 @@ function within(
   onOutside: () => void,
 ): RouteEnvironment {
   if (limits === undefined) return environment;
-  const partitions = limitClient(environment.partitions, limits, onOutside);
+  const partitions = restrictClient(environment.partitions, limits, onOutside);
   return { ...environment, limits, onOutside, partitions };
 }
 

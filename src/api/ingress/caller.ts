@@ -8,7 +8,7 @@ import type { NamedCall, PayloadRules } from "#runtime/calls/named-call";
 import type { SchemaView } from "#runtime/schema/index";
 import {
   admitCall,
-  type Entrance,
+  type CallEntryContext,
   prepareCall,
   requireSubmitted,
 } from "#runtime/submit/enter-call";
@@ -36,7 +36,7 @@ export type SendCall = (
   sender?: Pick<Identity, "secret" | "limits">,
 ) => Promise<SentCall>;
 
-export interface CallerOptions extends Entrance {
+export interface CallerOptions extends CallEntryContext {
   readonly requestBytesMax: number;
   /** Undefined on nodes without an identity provider. */
   readonly findProviderToken?: FindProviderToken | undefined;

@@ -4,9 +4,9 @@ import { sleep, withTimeout } from "#async/sleep";
 import { backgroundScheduler } from "#async/timers";
 import type { Logger } from "#base/logger";
 import type { IndexQuery } from "#core/filter-words/index";
-import type { InvocationFeed, PartitionScanner } from "#runtime/partition/index";
-import { bytesOf, type LostWaits } from "#runtime/partition/lost-waits/lost-waits";
-import type { RuleBook, SchemaSnapshot } from "#runtime/schema/index";
+import type { PartitionScanner, SqlIndexFeed } from "#runtime/partition/index";
+import { encodeInvocationIds, type LostWaits } from "#runtime/partition/lost-waits/lost-waits";
+import type { RuleDocument, SchemaSnapshot } from "#runtime/schema/index";
 import type { KeySecrets } from "#security/encryption/index";
 import { type ClientView, WHOLE_VIEW } from "#security/permissions/view";
 import { limitSources } from "./limit-sources.ts";
@@ -80,7 +80,7 @@ const NODE = "";
 
 /** The SQL index is built from this source. */
 export interface SqlIndexSource {
-  readonly feed: InvocationFeed;
+  readonly feed: SqlIndexFeed;
   readonly folder: string;
   /** Says whether to build the SQL index in advance. Without it, the first query builds it. */
   readonly isLarge?: () => Promise<boolean>;
@@ -105,7 +105,7 @@ export interface SqlIndexSource {
 export interface IntrospectionOptions {
   readonly scanner: PartitionScanner;
   readonly schema: () => SchemaSnapshot;
-  readonly rules: () => RuleBook;
+  readonly rules: () => RuleDocument;
   /** Version of the server, as tables print it. */
   readonly serverVersion: string;
   readonly logger: Logger;
@@ -392,7 +392,7 @@ class WorkerIntrospection implements Introspection {
     const { lostWaits } = this.#options;
     if (lostWaits === undefined) return { ids: new Uint8Array(0), part: 1 };
     const { ids, part } = await lostWaits.find(sleep(backgroundScheduler, SEARCH_PATIENCE_MS));
-    return { ids: bytesOf(ids), part };
+    return { ids: encodeInvocationIds(ids), part };
   }
 
   async glance(question: IndexQuery, patienceMs: number): Promise<Uint8Array | undefined> {

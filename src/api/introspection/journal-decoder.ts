@@ -4,7 +4,7 @@ import {
   type JournalEntry,
   partitionKeyOf,
 } from "#core/model/index";
-import { entriesOfRun, type StoredRun } from "#runtime/partition/stored-runs";
+import { entriesOfRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
 import type { CallTargets } from "./call-targets.ts";
 import { isCall } from "./journal-entry-json.ts";
 import { sqlError } from "./query-error.ts";
@@ -22,7 +22,7 @@ class Journal {
   #id: ReturnType<typeof invocationIdFromBytes> | undefined;
   #partitionKey: bigint | undefined;
 
-  constructor({ id, scope }: StoredRun, callTargets: CallTargets, writer: JsonWriter) {
+  constructor({ id, scope }: StoredJournalRun, callTargets: CallTargets, writer: JsonWriter) {
     this.idBytes = id;
     this.scope = scope;
     this.callTargets = callTargets;
@@ -80,7 +80,7 @@ export class JournalDecoder {
   #journal: Journal | undefined;
   #rows: JournalRow[] = [];
   #bytes = 0;
-  #tail: readonly StoredRun[] = [];
+  #tail: readonly StoredJournalRun[] = [];
 
   constructor(wanted: WantedEntries) {
     this.#wanted = wanted;
@@ -90,7 +90,10 @@ export class JournalDecoder {
    * Decodes a page. The first page comes with `callTargets`. A call at the end of a page is held
    * back until the next page, which names its callee.
    */
-  *decode(runs: readonly StoredRun[], callTargets?: CallTargets): Iterable<readonly JournalRow[]> {
+  *decode(
+    runs: readonly StoredJournalRun[],
+    callTargets?: CallTargets,
+  ): Iterable<readonly JournalRow[]> {
     this.#callTargets = callTargets ?? this.#callTargets;
     const { lastCount } = this.#wanted;
     if (lastCount === undefined) yield* this.#rowsOf(runs);
@@ -103,7 +106,7 @@ export class JournalDecoder {
     return pages.toReversed().map((rows) => rows.toReversed());
   }
 
-  #keepTail(runs: readonly StoredRun[], lastCount: number): void {
+  #keepTail(runs: readonly StoredJournalRun[], lastCount: number): void {
     const last = runs.at(-1);
     if (last === undefined) return;
     const indexMin = last.first + last.count - lastCount;
@@ -114,7 +117,7 @@ export class JournalDecoder {
     throw sqlError("QUERY_FAILED", `Resources exhausted: ${text}`);
   }
 
-  *#rowsOf(runs: readonly StoredRun[]): Iterable<readonly JournalRow[]> {
+  *#rowsOf(runs: readonly StoredJournalRun[]): Iterable<readonly JournalRow[]> {
     const { indexMin, indexMax } = this.#wanted;
     for (const run of runs) {
       // Include the entry after the last wanted entry, since it may name that entry's callee.
@@ -125,7 +128,7 @@ export class JournalDecoder {
     yield* this.#take();
   }
 
-  #add(run: StoredRun): void {
+  #add(run: StoredJournalRun): void {
     const { indexMin, indexMax, types } = this.#wanted;
     const known = this.#journal;
     const isSame = run.first > 0 && known?.idBytes.every((byte, at) => byte === run.id[at]);

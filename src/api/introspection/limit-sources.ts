@@ -6,7 +6,7 @@
 import { type InvocationId, invocationIdFromBytes } from "#core/model/index";
 import { findSharedLimits } from "#runtime/calls/shared-limits";
 import type { PartitionScanner, ScanFilter, ScheduleFilter } from "#runtime/partition/index";
-import { limitSnapshot, type RuleBook } from "#runtime/schema/index";
+import { filterSnapshot, type RuleDocument } from "#runtime/schema/index";
 import {
   isWithinRestrictions,
   mayAllowService,
@@ -29,12 +29,16 @@ export function limitSources(
   const shared = () => findSharedLimits(sources.schema());
   return {
     scanner: limitScanner(inScopes(sources.scanner, scopesWithin(limits)), limits, shared),
-    schema: () => limitSnapshot(sources.schema(), (name) => mayAllowService(limits, name)),
+    schema: () => filterSnapshot(sources.schema(), (name) => mayAllowService(limits, name)),
     rules: () => limitRules(sources.rules(), limits, shared()),
   };
 }
 
-function limitRules(book: RuleBook, limits: TokenRestrictions, isShared: IsSharedLimit): RuleBook {
+function limitRules(
+  book: RuleDocument,
+  limits: TokenRestrictions,
+  isShared: IsSharedLimit,
+): RuleDocument {
   const rules = book.rules.filter(({ pattern }) => seesRule(limits, pattern, isShared));
   return { ...book, rules: rules.map((rule) => ({ ...rule, written: undefined })) };
 }

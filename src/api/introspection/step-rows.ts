@@ -2,7 +2,7 @@
 import { type Step, StepReader } from "#core/journal/index";
 import { type Failure, type InvocationId, invocationIdFromBytes } from "#core/model/index";
 import type { PartitionScanner, ScanFilter } from "#runtime/partition/index";
-import { entriesOfRun, type StoredRun } from "#runtime/partition/stored-runs";
+import { entriesOfRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
 import { sqlError } from "./query-error.ts";
 
 /** A row of `sys_step`; its step has no payloads. */
@@ -88,7 +88,7 @@ class JournalSteps {
    * Reads a run of entries. If too many steps are then buffered, moves the finished steps to
    * `rows`.
    */
-  add(run: StoredRun, rows: StepRow[]): void {
+  add(run: StoredJournalRun, rows: StepRow[]): void {
     for (const entry of entriesOfRun(run)) {
       const step = this.#reader.add(entry);
       if (step === undefined) continue;

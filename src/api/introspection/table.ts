@@ -1,6 +1,6 @@
 import type { Failure } from "#core/model/index";
 import type { PartitionScanner, ScanFilter } from "#runtime/partition/index";
-import type { RuleBook, SchemaSnapshot } from "#runtime/schema/index";
+import type { RuleDocument, SchemaSnapshot } from "#runtime/schema/index";
 
 /** The types of columns. `SQL_TYPES` has Restate's names for them. */
 export type ColumnType =
@@ -56,7 +56,7 @@ export interface TableFacts {
 export interface TableSources {
   readonly scanner: PartitionScanner;
   readonly schema: () => SchemaSnapshot;
-  readonly rules: () => RuleBook;
+  readonly rules: () => RuleDocument;
   /** Set for admins, who see the whole address of a deployment. */
   readonly revealsSecrets?: boolean;
 }

@@ -9,7 +9,7 @@ import { NEWEST_FORMAT } from "#core/records/formats";
 import { type RecordPosition, receiverOf } from "#core/state-machine/index";
 import { applyRecord } from "#runtime/partition/backup/restore-image";
 import {
-  cacheRooms,
+  createCacheBudgets,
   PartitionStore,
   PartitionTables,
   StoreFlusher,
@@ -34,7 +34,7 @@ export interface Delivery {
 export async function deliverMessages(side: Side, delivery: Delivery): Promise<void> {
   const { engine, partitionCount } = side;
   const { position, timeMs, signal } = delivery;
-  const shared = { rooms: cacheRooms(), format: () => NEWEST_FORMAT };
+  const shared = { budgets: createCacheBudgets(), format: () => NEWEST_FORMAT };
   const flusher = new StoreFlusher(engine);
   const stores: PartitionStore[] = [];
   for (let partitionId = 0; partitionId < partitionCount; partitionId++) {

@@ -2,7 +2,7 @@
 
 import { areSameRules } from "#core/records/row-codec";
 import { type PartitionRule, QUEUE_MARK } from "#core/state-machine/index";
-import { type Facts, INITIAL_FACTS } from "#runtime/partition-store/facts";
+import { INITIAL_METADATA, type PartitionMetadata } from "#runtime/partition-store/facts";
 
 /**
  * A dummy rule that pauses no queue and is in no rule list of the cluster. It makes the first
@@ -12,14 +12,14 @@ const OUTDATED: PartitionRule = { kind: "pause", path: QUEUE_MARK };
 
 /** The return type requires every field, so that a new field needs an explicit decision here. */
 export function mergeFacts(
-  sources: readonly Facts[],
-  { appliedIndex, sequence }: Pick<Facts, "appliedIndex" | "sequence">,
-): Facts & Record<keyof Facts, unknown> {
+  sources: readonly PartitionMetadata[],
+  { appliedIndex, sequence }: Pick<PartitionMetadata, "appliedIndex" | "sequence">,
+): PartitionMetadata & Record<keyof PartitionMetadata, unknown> {
   const called = sources.flatMap(({ schedulesCalledUpToMs }) => schedulesCalledUpToMs ?? []);
   const purged = sources.flatMap(({ purgedUpToMs }) => purgedUpToMs ?? []);
   return {
-    formatVersion: INITIAL_FACTS.formatVersion,
-    minReaderVersion: INITIAL_FACTS.minReaderVersion,
+    formatVersion: INITIAL_METADATA.formatVersion,
+    minReaderVersion: INITIAL_METADATA.minReaderVersion,
     appliedIndex,
     sequence,
     outboxSequence: 0,

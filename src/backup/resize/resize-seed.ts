@@ -7,7 +7,7 @@ import { SETTINGS_FORMAT, sinkNames } from "#connectors/change-feed/settings";
 import type { RecordPosition } from "#core/state-machine/index";
 import type { KeyValueEngine } from "#engine";
 import { restoreImage } from "#runtime/partition/backup/restore-image";
-import { type Facts, FactsRows } from "#runtime/partition-store/facts";
+import { MetadataRows, type PartitionMetadata } from "#runtime/partition-store/facts";
 import { PartitionImage } from "#runtime/partition-store/index";
 import { tablePrefixes } from "#runtime/partition-store/keys";
 import { deliverMessages } from "./deliver-messages.ts";
@@ -115,9 +115,9 @@ async function transferAll(
 ): Promise<void> {
   const { from, to } = transfer;
   const feed = await readFeed(from, destinations, logger);
-  const facts: Facts[] = [];
+  const facts: PartitionMetadata[] = [];
   for (let source = 0; source < from.partitionCount; source++) {
-    facts.push(await new FactsRows(tablePrefixes(source)).read(from.engine, source));
+    facts.push(await new MetadataRows(tablePrefixes(source)).read(from.engine, source));
   }
   const mover = new RowMover(transfer, Math.max(...facts.map(({ sequence }) => sequence)));
   for (let source = 0; source < from.partitionCount; source++) {
@@ -130,10 +130,10 @@ async function transferAll(
     await mergeProducers(transfer, target);
     await mergeCatalogue(transfer, target);
     if (feed !== undefined) await mergeChanges(transfer, target, feed);
-    const sources = transfer.sourcesOf(target).map((source) => facts[source] as Facts);
+    const sources = transfer.sourcesOf(target).map((source) => facts[source] as PartitionMetadata);
     const merged = mergeFacts(sources, { appliedIndex, sequence: mover.sequence });
     await transfer.write((batch) =>
-      new FactsRows(tablePrefixes(target)).write(batch, merged, true),
+      new MetadataRows(tablePrefixes(target)).write(batch, merged, true),
     );
   }
 }

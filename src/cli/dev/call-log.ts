@@ -6,8 +6,8 @@ import { formatTarget, type InvocationId } from "#core/model/index";
 import {
   type InvocationChanges,
   type InvocationProgress,
-  markOf,
   type PartitionHost,
+  progressMarkOf,
 } from "#runtime/partition/index";
 
 export interface CallLogOptions {
@@ -72,7 +72,7 @@ export class CallLog {
   #tell(id: InvocationId, progress: InvocationProgress): void {
     const { state, nextStartAtMs = 0 } = progress;
     const before = this.#told.get(id);
-    const mark = `${progress.incarnation} ${markOf(progress)}`;
+    const mark = `${progress.incarnation} ${progressMarkOf(progress)}`;
     if (before?.mark === mark) return;
     const isFailure = state === "backing-off" && progress.failure !== undefined;
     if (isFailure && progress.failureCode === AWAY && this.#options.isRestarting()) return;

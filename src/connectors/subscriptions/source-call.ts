@@ -4,8 +4,8 @@ import { type InvocationRequest, SERVICE_BUCKET_COUNT } from "#core/model/index"
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { checkLimitKey } from "#runtime/calls/scope-checks";
 import type { WayIn } from "#runtime/calls/ways-in";
-import { admitCall, type Entrance } from "#runtime/submit/enter-call";
-import { accept, acceptCall } from "#runtime/submit/flow-refusal";
+import { admitCall, type CallEntryContext } from "#runtime/submit/enter-call";
+import { acceptCall, requireChecked } from "#runtime/submit/flow-refusal";
 import { findTraceParent } from "#runtime/submit/header-fields";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import type { StreamRecord } from "./source.ts";
@@ -18,7 +18,7 @@ const KEY_LENGTH_MAX = 16 * 1024;
 const HEADERS_MAX = 10_000;
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-export interface SourceEntrance extends Omit<Entrance, "partitions"> {
+export interface SourceEntrance extends Omit<CallEntryContext, "partitions"> {
   readonly recordBytesMax: number;
 }
 
@@ -68,7 +68,7 @@ export function requestOfRecord(
     target,
     headers,
     payload,
-    limitKey: accept(checkLimitKey(record.limitKey, target.scope)),
+    limitKey: requireChecked(checkLimitKey(record.limitKey, target.scope)),
     idempotencyKey: givenKey ?? record.uniqueId,
     mayMissOutcome: false,
     bucket: offset % SERVICE_BUCKET_COUNT,

@@ -1,7 +1,12 @@
 /** Sends one request to the admin API, directly or through an HTTP proxy. */
 
 import type { ProxyRules } from "#platform/outbound/index";
-import { createTransport, deploymentPath, fetchOnce, targetOf } from "#runtime/invoker/index";
+import {
+  createTransport,
+  deploymentPath,
+  deploymentTargetOf,
+  fetchOnce,
+} from "#runtime/invoker/index";
 
 export interface AdminOptions {
   /** URL of the admin API. */
@@ -61,7 +66,7 @@ export async function requestAdmin<Body>(
         };
   let response: Response;
   try {
-    const isProxied = proxies?.proxyFor(targetOf(admin)) !== undefined;
+    const isProxied = proxies?.proxyFor(deploymentTargetOf(admin)) !== undefined;
     response = isProxied
       ? await fetchThroughProxy(admin, { ...request, path }, proxies)
       : await fetch(`${admin}${path}`, { ...request, signal });

@@ -1,5 +1,5 @@
 import { ByteGatherer } from "#base/byte-gatherer";
-import { type PartHead, REQUEST_BYTES_MAX } from "#runtime/invoker/index";
+import { type DialInHead, REQUEST_BYTES_MAX } from "#runtime/invoker/index";
 import type { DialInStream } from "./offered-streams.ts";
 import type { OpenPiece } from "./piece-opener.ts";
 
@@ -55,7 +55,7 @@ export class AnswerSender {
     });
   }
 
-  sendHead(head: PartHead): void {
+  sendHead(head: DialInHead): void {
     this.#stream.write({ head });
   }
 

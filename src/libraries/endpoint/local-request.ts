@@ -1,10 +1,10 @@
 import {
+  type DialInHead,
+  type DialInPart,
   deploymentPath,
   fromHeaders,
-  type Part,
-  type PartHead,
   RECEIPT_HEADER,
-  RECEIVED,
+  RECEIVED_STATUS,
   type Transport,
   toHeaders,
 } from "#runtime/invoker/index";
@@ -35,7 +35,7 @@ export class LocalRequest {
     this.#onChange = onChange;
   }
 
-  take({ head, data, isEnd }: Part): void {
+  take({ head, data, isEnd }: DialInPart): void {
     if (head !== undefined && this.#isServed(head.path)) this.#request = this.#start(head);
     else if (head !== undefined) this.#passOn();
     if (data !== undefined && this.#request?.write(data) === false) this.#stream.pause();
@@ -66,7 +66,7 @@ export class LocalRequest {
     this.#answer.end();
   }
 
-  #start(head: PartHead): ReturnType<Transport["open"]> {
+  #start(head: DialInHead): ReturnType<Transport["open"]> {
     const { method, path = "/" } = head;
     const answer = this.#answer;
     answer.onDrain = () => this.#request?.resumeReading();
@@ -77,7 +77,7 @@ export class LocalRequest {
         method: method === "GET" ? "GET" : "POST",
         path: deploymentPath(this.#endpoint, path),
         headers: headers.filter(([name]) => name !== RECEIPT_HEADER),
-        onReceived: wantsReceipt ? () => answer.sendHead({ status: RECEIVED }) : undefined,
+        onReceived: wantsReceipt ? () => answer.sendHead({ status: RECEIVED_STATUS }) : undefined,
       },
       {
         onHead: (status, answered) => {

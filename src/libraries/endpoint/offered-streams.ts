@@ -2,13 +2,13 @@
 import { randomUUID } from "node:crypto";
 import type { Client, ClientDuplexStream, Metadata } from "@grpc/grpc-js";
 import { backoffMs } from "#async/backoff";
-import { type Part, partMessage } from "#runtime/invoker/index";
+import { type DialInPart, partMessage } from "#runtime/invoker/index";
 
-export type DialInStream = ClientDuplexStream<Part, Part>;
+export type DialInStream = ClientDuplexStream<DialInPart, DialInPart>;
 
 /** Consumes the parts that arrive on a stream. */
 export interface StreamTaker {
-  take(part: Part): void;
+  take(part: DialInPart): void;
   /** Called when the stream has ended. */
   end(): void;
 }
@@ -160,7 +160,7 @@ export class OfferedStreams {
       this.#openingCount -= 1;
       this.#seat(stream, nodeId);
     });
-    stream.on("data", (part: Part) => {
+    stream.on("data", (part: DialInPart) => {
       if (isEmpty(part)) return;
       if (!isBusy) {
         isBusy = true;
@@ -252,6 +252,6 @@ export class OfferedStreams {
 }
 
 /** Returns whether a part is the node's echo of a heartbeat. */
-function isEmpty({ head, data, isEnd }: Part): boolean {
+function isEmpty({ head, data, isEnd }: DialInPart): boolean {
   return head === undefined && data === undefined && isEnd === undefined;
 }

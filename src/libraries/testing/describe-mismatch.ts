@@ -1,5 +1,10 @@
 import type { InvocationId } from "#core/model/index";
-import { type AskRows, describeProblem, readJournal, verdictOf } from "#runtime/replay-check/index";
+import {
+  describeProblem,
+  type QueryRows,
+  readJournal,
+  verdictOf,
+} from "#runtime/replay-check/index";
 import type { HandlerMessage } from "./api.ts";
 
 export type Mismatch = NonNullable<HandlerMessage["failure"]>;
@@ -17,7 +22,7 @@ const FIRST_CALL =
 export async function describeMismatch(adminUrl: string, mismatch: Mismatch): Promise<string> {
   const verdict = verdictOf(mismatch);
   if (verdict.step === undefined) return mismatch.message;
-  const ask: AskRows = async <T>(query: string) => {
+  const ask: QueryRows = async <T>(query: string) => {
     const response = await fetch(`${adminUrl}/query`, {
       method: "POST",
       headers: { "content-type": "application/json", accept: "application/json" },

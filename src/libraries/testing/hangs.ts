@@ -1,6 +1,6 @@
 import { COMMAND_TYPES, type InvocationId, NOTIFICATION_TYPES } from "#core/model/index";
 import type { RunningNode } from "#node/node";
-import type { KnownAttempt } from "#runtime/invoker/index";
+import type { TrackedAttempt } from "#runtime/invoker/index";
 import { createScanner, type PartitionScanner } from "#runtime/partition/index";
 import { entriesOfRun } from "#runtime/partition-store/index";
 import type { Span } from "./api.ts";
@@ -92,7 +92,7 @@ export class Hangs {
   }
 
   /** Returns whether a handler hangs, or undefined if it is slow and `#judge` has to decide. */
-  #hangs(attempt: KnownAttempt, silence: Silence): boolean | undefined {
+  #hangs(attempt: TrackedAttempt, silence: Silence): boolean | undefined {
     const { silentMs, hasTimeout, isStuck } = silence;
     if (silentMs <= (this.afterMs ?? SLOW_MS)) return false;
     // An attempt in the phase `ready` waits for a slot or an abandoned handler, and only time frees

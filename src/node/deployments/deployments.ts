@@ -3,7 +3,7 @@ import type { Discover, Post } from "#api/admin/index";
 import type { EventService } from "#connectors/events/index";
 import { OBJECTS_SERVICE } from "#core/model/index";
 import { outboundOptions } from "#platform/config/outbound-options";
-import type { Home } from "#runtime/calls/call-identity";
+import type { LocalBucketSource } from "#runtime/calls/call-identity";
 import {
   type BuiltInCalls,
   createInvoker,
@@ -52,7 +52,7 @@ export class Deployments {
   constructor(
     options: CachingOptions,
     schema: () => SchemaView,
-    partitions: Home & { readonly builtIn: BuiltInCalls },
+    partitions: LocalBucketSource & { readonly builtIn: BuiltInCalls },
   ) {
     const { configuration, world, environment = {} } = options;
     const outbound = outboundOptions(configuration, environment);

@@ -39,7 +39,7 @@ export function openAudit(parts: NodeParts & { access: Access }) {
     nodeId: cluster.membership.self.nodeId,
     run: Buffer.from(random.nextBytes(RUN_BYTES)).toString("base64url"),
     isOn: () => (isEnabled ?? isProtected()) && allows(cluster.format, "audit-log"),
-    needsCare: (keepFromMs) => store.needsCare(keepFromMs),
+    needsMaintenance: (keepFromMs) => store.needsMaintenance(keepFromMs),
     submit: async (batch) => {
       if (!knowsStart) await recordRestore(cluster, store, batch, clock.nowMs());
       knowsStart = true;

@@ -58,7 +58,7 @@ export function openLimits(parts: NodeParts) {
       );
       for (const each of [watch, stalls]) {
         // A partition may close while it is read. The next sample leaves it out.
-        each.look().catch((error: unknown) => {
+        each.sampleIfDue().catch((error: unknown) => {
           logger.debug("The limits could not be sampled", { error: errorMessage(error) });
         });
       }

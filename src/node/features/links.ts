@@ -1,5 +1,5 @@
 import { sleep } from "#async/sleep";
-import { LINK, type LinkRequest } from "#runtime/partition/inspection/link-question";
+import { LINK_QUERY, type LinkRequest } from "#runtime/partition/inspection/link-question";
 import type { StreamService } from "#runtime/streams/stream-service";
 import type { NodeParts } from "../feature.ts";
 
@@ -12,7 +12,7 @@ export function openLinks(parts: NodeParts & { readonly streams: { service: Stre
     forIngress: {
       keys,
       inspect: (request: LinkRequest) =>
-        host.ask(LINK, { partitionId: host.partitionOf(request.invocationId), ...request }),
+        host.ask(LINK_QUERY, { partitionId: host.partitionOf(request.invocationId), ...request }),
       pause: (durationMs: number) => sleep(world.scheduler, durationMs),
     },
     routeServices: { signing: { keys, streams: streams.service } },

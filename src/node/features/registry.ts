@@ -19,7 +19,7 @@ export function openRegistry({ registry, cluster, world }: NodeParts) {
     registry,
     scheduler: world.scheduler,
     peers: () => membership.nodes().filter(({ nodeId }) => nodeId !== membership.self.nodeId),
-    tell: (nodeId, version, timeoutMs) =>
+    notify: (nodeId, version, timeoutMs) =>
       calls.call({ nodeId, service: REACH_SERVICE }, encodeJson({ version }), { timeoutMs }),
   });
   calls.register(REACH_SERVICE, async (payload) => {

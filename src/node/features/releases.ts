@@ -4,12 +4,16 @@
  */
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import { seedOriginOf } from "#cluster";
-import { type Counted, needsKeeper, ReleaseKeeper } from "#runtime/releases/release-keeper";
-import type { Cohort } from "#runtime/releases/tally";
+import {
+  needsController,
+  ReleaseController,
+  type ReleaseCounts,
+} from "#runtime/releases/release-keeper";
+import type { ReleaseCohort } from "#runtime/releases/tally";
 import { isRunning, type Release, releaseNameOf } from "#runtime/schema/release";
 import { type AnnouncingParts, announceRelease } from "../announce-release.ts";
-import type { NodeRegistrySync } from "./registry.ts";
 import type { NodeParts } from "../feature.ts";
+import type { NodeRegistrySync } from "./registry.ts";
 
 const COUNTS_SERVICE = "releases.counts";
 const COUNTS_TIMEOUT_MS = 2_000;
@@ -22,12 +26,12 @@ interface Question {
 
 export function openReleases(parts: AnnouncingParts & { registrySync: NodeRegistrySync }) {
   const { registry, cluster, host, world, deployments } = parts;
-  const keeper = new ReleaseKeeper({
+  const keeper = new ReleaseController({
     registry,
     clock: world.clock,
     scheduler: world.scheduler,
     logger: parts.logger.child({ component: "releases" }),
-    isKeeper: () => host.processor(host.partitionOfKey(0n))?.isLeader === true,
+    isController: () => host.processor(host.partitionOfKey(0n))?.isLeader === true,
     count: (release) => askNodes(parts, release),
     isInherited: async (release) => (await findInherited(parts, [release])).length > 0,
     announce: (release, index) => announceRelease(parts, release, index),
@@ -41,7 +45,7 @@ export function openReleases(parts: AnnouncingParts & { registrySync: NodeRegist
   const follow = (): void => {
     const { releases = [] } = registry.view().document;
     deployments.trials.retain(releases.filter(isRunning));
-    if (releases.some(needsKeeper)) keeper.wake();
+    if (releases.some(needsController)) keeper.wake();
   };
   const unwatch = registry.onChange(follow);
   return {
@@ -69,7 +73,10 @@ export async function findInherited(
   return foreign.length > 0 && (await seedOriginOf(cluster.metadata)) !== undefined ? foreign : [];
 }
 
-async function askNodes({ cluster, registry }: NodeParts, release: Release): Promise<Counted> {
+async function askNodes(
+  { cluster, registry }: NodeParts,
+  release: Release,
+): Promise<ReleaseCounts> {
   const question: Question = { release: releaseNameOf(release), version: registry.view().version };
   const nodes = cluster.membership.nodes();
   const answers = await Promise.all(
@@ -78,7 +85,7 @@ async function askNodes({ cluster, registry }: NodeParts, release: Release): Pro
       const target = { nodeId, service: COUNTS_SERVICE } as const;
       return cluster.calls
         .call(target, encodeJson(question), { timeoutMs: COUNTS_TIMEOUT_MS })
-        .then(decodeJson<readonly Cohort[]>, () => undefined);
+        .then(decodeJson<readonly ReleaseCohort[]>, () => undefined);
     }),
   );
   return {

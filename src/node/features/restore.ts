@@ -1,7 +1,7 @@
 import { registerRelease } from "#backup/restore/pause";
 import { registerRestoreReport } from "#backup/restore/report";
 import { noteOnRestore } from "#connectors/subscriptions/after-restore";
-import { noteOnInherited } from "#runtime/releases/after-restore";
+import { describeRestoredRelease } from "#runtime/releases/after-restore";
 import type { Feature, NodeParts } from "../feature.ts";
 import { findInherited } from "./releases.ts";
 import type { NodeSubscriptions } from "./subscriptions.ts";
@@ -21,7 +21,7 @@ export function openRestoreReport(
     const { releases = [] } = (await parts.registry.latest()).document;
     return [
       ...subscriptions.flatMap((each) => noteOnRestore(each) ?? []),
-      ...(await findInherited(parts, releases)).map(noteOnInherited),
+      ...(await findInherited(parts, releases)).map(describeRestoredRelease),
     ];
   });
   return {};

@@ -59,7 +59,10 @@ async function awaitLimits(
   const follows = async (partitionId: number): Promise<boolean> => {
     try {
       const question = { partitionId, name: LIMITS_INSPECTOR, request: null };
-      const answer = await host.inspect({ ...question, patienceMs: Math.max(LOOK_MS, leftMs()) });
+      const answer = await host.inspect({
+        ...question,
+        leaderTimeoutMs: Math.max(LOOK_MS, leftMs()),
+      });
       // Compare with the newest limits, since another write may have superseded this one.
       return answer !== undefined && decodeJson(answer) === digestOf(host.rules.known ?? []);
     } catch (error) {

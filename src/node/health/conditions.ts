@@ -17,7 +17,7 @@ export interface WatchedNode {
   readonly cluster: Cluster;
   readonly invoker: Pick<NodeInvoker, "statistics">;
   /** Returns the schedules that should make calls but do not, each with its name. */
-  scheduleTroubles(): ScheduleTroubleList;
+  scheduleProblems(): ScheduleTroubleList;
   /** Lets the features report their own problems. */
   reportFeatures(): void;
   readonly dataDirectory: string;
@@ -106,7 +106,7 @@ export function watchNode(conditions: Conditions, node: WatchedNode): () => void
     lookCount += 1;
     reportCluster(conditions, cluster);
     reportInvoker(conditions, invoker.statistics());
-    reportSchedules(conditions, node.scheduleTroubles());
+    reportSchedules(conditions, node.scheduleProblems());
     node.reportFeatures();
     if (lookCount % LOOKS_PER_LEADERS === 0) {
       void findUnreachableLeaders(cluster).then((findings) =>

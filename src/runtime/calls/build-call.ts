@@ -9,15 +9,20 @@ import {
   type InvocationTarget,
   type Retention,
 } from "#core/model/index";
-import { type FoundFlow, findFlow } from "./call-flow.ts";
+import { type CallFlowResult, findFlow } from "./call-flow.ts";
 import { type GroupedCall, withGroup } from "./call-group.ts";
-import { type CallIdentity, type IdDetails, type IdSources, identify } from "./call-identity.ts";
+import {
+  type CallIdentity,
+  type IdDetails,
+  type IdSources,
+  identifyCall,
+} from "./call-identity.ts";
 import type { HandlerEntry } from "./handler-cache.ts";
-import { type Checked, checkScope, type FlowFeatures } from "./scope-checks.ts";
+import { checkScope, type FlowCheckResult, type FlowFeatures } from "./scope-checks.ts";
 import { WAYS_IN, type WayIn } from "./ways-in.ts";
 
 /** The key and scope that select an instance of a service. */
-export interface Instance {
+export interface ServiceInstanceKey {
   /** Undefined if and only if the service is a plain one. */
   readonly key: string | undefined;
   readonly scope: string | undefined;
@@ -26,9 +31,9 @@ export interface Instance {
 /** Returns the target of a call to a handler, or the problem with its scope. */
 export function resolveTarget(
   { plainTarget }: HandlerEntry,
-  { key, scope }: Instance,
+  { key, scope }: ServiceInstanceKey,
   features: FlowFeatures,
-): Checked<InvocationTarget> {
+): FlowCheckResult<InvocationTarget> {
   if (scope === undefined) {
     return { ok: true, value: key === undefined ? plainTarget : { ...plainTarget, key } };
   }
@@ -67,7 +72,7 @@ export function buildCall(entry: HandlerEntry, call: NewCall, sources: IdSources
   const group = found?.flow.group;
   // A call in a group goes to the group's partition, so that the group's calls keep their order.
   const bucket = call.bucket ?? (group && bucketOfGroup(group));
-  const { id, isFresh, idempotencyKey } = identify(call, bucket, sources);
+  const { id, isFresh, idempotencyKey } = identifyCall(call, bucket, sources);
   const retention = idempotencyKey === undefined ? entry.retention : entry.retentionWithKey;
   return { id, isFresh, idempotencyKey, retention, flow: found?.flow, problem: found?.problem };
 }
@@ -83,7 +88,7 @@ export function buildTerms(
   return { retention, flow: found?.flow, problem: found?.problem };
 }
 
-function readFlow(entry: HandlerEntry, call: IncomingCall): FoundFlow | undefined {
+function readFlow(entry: HandlerEntry, call: IncomingCall): CallFlowResult | undefined {
   const { target, headers, payload } = call;
   const declared = findFlow(entry, { key: target.key, scope: target.scope, headers, payload });
   const found = declared && withGroup(declared, entry, call);

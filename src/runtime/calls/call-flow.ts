@@ -32,7 +32,7 @@ export interface FlowSource {
 }
 
 /** The flow control of a call. `problem` quotes no value, since it may be stored unencrypted. */
-export interface FoundFlow {
+export interface CallFlowResult {
   /** An unreadable cost appears as `UNREADABLE_COST`, and an invalid priority is left out. */
   readonly flow: CallFlow;
   readonly problem: string | undefined;
@@ -46,11 +46,11 @@ const AMOUNT = /^\s*\d+(?:\.\d+)?(?:[eE][+-]?\d+)?\s*$/;
  * Returns undefined if neither the handler's metadata nor the priority header sets any flow
  * control.
  */
-export function findFlow(source: FlowSource, call: TemplateInput): FoundFlow | undefined {
+export function findFlow(source: FlowSource, call: TemplateInput): CallFlowResult | undefined {
   const declared = source.flow;
   const header = findHeaderValue(call.headers, PRIORITY_HEADER);
   if ((declared === undefined && header === undefined) || !source.allowsFlow()) return undefined;
-  const asked: Parsed<number | undefined> =
+  const requested: Parsed<number | undefined> =
     header === undefined ? { ok: true, value: undefined } : parsePriority(header.trim());
   const { units, problem } = readCost(source, call);
   const hasBoth = call.scope !== undefined && declared?.limit !== undefined;
@@ -58,9 +58,10 @@ export function findFlow(source: FlowSource, call: TemplateInput): FoundFlow | u
     ...(hasBoth && !source.allowsWaits() && { isScopeFirst: true }),
     limit: declared?.limit && readLimit(declared.limit, call, source.reportUnreadable),
     cost: units,
-    priority: declared?.priority ?? (asked.ok ? asked.value : undefined),
+    priority: declared?.priority ?? (requested.ok ? requested.value : undefined),
   };
-  if (!asked.ok) return { flow, problem: `bad header ${PRIORITY_HEADER}: ${asked.problem}` };
+  if (!requested.ok)
+    return { flow, problem: `bad header ${PRIORITY_HEADER}: ${requested.problem}` };
   return { flow, problem };
 }
 
@@ -109,8 +110,8 @@ export function readUsed(
   }));
   return template.flatMap(([unit, amount]) => {
     let sum = 0;
-    for (const facts of all) {
-      const count = readAmount(amount, facts, (number) => number <= Number.MAX_SAFE_INTEGER);
+    for (const input of all) {
+      const count = readAmount(amount, input, (number) => number <= Number.MAX_SAFE_INTEGER);
       if (typeof count !== "number") {
         report(
           "used",

@@ -11,7 +11,7 @@ import {
 } from "#core/model/index";
 import { countJsonItems } from "#core/model/json-scan";
 import { keysWithin, type TokenRestrictions } from "#security/permissions/limits";
-import type { FlowSource, FoundFlow, ReportUnreadable } from "./call-flow.ts";
+import type { CallFlowResult, FlowSource, ReportUnreadable } from "./call-flow.ts";
 
 /** The parts of a call that decide which group it is in. */
 export type GroupedCall = Pick<InvocationRequest, "target" | "limitKey" | "headers" | "payload"> & {
@@ -30,18 +30,18 @@ const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  * a result.
  */
 export function withGroup(
-  found: FoundFlow,
+  found: CallFlowResult,
   source: Pick<FlowSource, "flow" | "reportUnreadable" | "allowsWaits">,
   { target, limitKey, headers, payload, tokenLimits }: GroupedCall,
-): FoundFlow {
+): CallFlowResult {
   if (source.flow?.group === undefined) return found;
   const { policy, name } = source.flow.group;
   const isBatch = policy.mode === "batch";
   const items = isBatch ? lengthOf(payload) : undefined;
   // The group would refuse such a call too, but only a waiting caller would see that refusal.
   const problem = found.problem ?? (isBatch && items === undefined ? NO_LIST_PROBLEM : undefined);
-  const facts = { key: target.key, scope: target.scope, headers, payload };
-  const fields = name && readName(name, facts, source.reportUnreadable);
+  const input = { key: target.key, scope: target.scope, headers, payload };
+  const fields = name && readName(name, input, source.reportUnreadable);
   if (name !== undefined && fields === undefined) return { flow: found.flow, problem };
   const hasKey = name?.some((part) => typeof part !== "string" && part.kind === "key") === true;
   // A named singleton keeps the group id that it had in format 5, since its call may run forever.

@@ -40,16 +40,16 @@ export interface IdSources {
   readonly clock: Clock;
   readonly random: Random;
   /** Omitted if calls need not prefer the partitions that this node leads. */
-  readonly partitions?: Home;
+  readonly partitions?: LocalBucketSource;
 }
 
 /** Lets a node choose ids in partitions that it leads, so that calls need not be forwarded. */
-export interface Home {
+export interface LocalBucketSource {
   /**
    * Returns one byte for each bucket of a plain service: 1 if this node leads the bucket's
    * partition. Returns undefined if the service's next call may go to any partition.
    */
-  homeBuckets(service: string): Uint8Array | undefined;
+  localBuckets(service: string): Uint8Array | undefined;
 }
 
 /** A shared buffer. Each ULID is formatted as a string before the next is generated. */
@@ -59,7 +59,7 @@ const ulidBytes = new Uint8Array(16);
  * Derives or generates the id of a call.
  * @param bucket selects the partition if nothing else determines it; undefined picks one at random
  */
-export function identify(
+export function identifyCall(
   details: IdDetails,
   bucket: number | undefined,
   { clock, random, partitions }: IdSources,
@@ -69,15 +69,15 @@ export function identify(
   const derived = deriveInvocationId({ target, idempotencyKey });
   if (derived !== undefined) return { id: derived, idempotencyKey, isFresh: false };
   const isSpread = target.key === undefined && target.scope === undefined;
-  const home = isSpread ? partitions?.homeBuckets(target.service) : undefined;
+  const localBuckets = isSpread ? partitions?.localBuckets(target.service) : undefined;
   const ulid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES), ulidBytes);
   if (!details.mayMissOutcome || target.serviceType === "workflow") {
-    const id = mintInvocationId(target, bucket ?? chooseBucket(random, home), ulid);
+    const id = mintInvocationId(target, bucket ?? chooseBucket(random, localBuckets), ulid);
     return { id, idempotencyKey: undefined, isFresh: true };
   }
   let generatedKey = formatUlid(ulid);
   if (isSpread && bucket !== undefined) generatedKey = keyInBucket(generatedKey, bucket);
-  else if (home !== undefined) generatedKey = keyAtHome(generatedKey, home);
+  else if (localBuckets !== undefined) generatedKey = keyInLocalBucket(generatedKey, localBuckets);
   const id = assertPresent(
     deriveInvocationId({ target, idempotencyKey: generatedKey }),
     "an idempotency key determines the invocation id",
@@ -88,11 +88,11 @@ export function identify(
 /**
  * Tries to find an id in a partition that this node leads, before the call goes to another node.
  */
-const HOME_TRIES_MAX = 64;
+const LOCAL_TRIES_MAX = 64;
 
-function chooseBucket(random: Random, home: Uint8Array | undefined): number {
+function chooseBucket(random: Random, localBuckets: Uint8Array | undefined): number {
   let bucket = random.nextBelow(SERVICE_BUCKET_COUNT);
-  for (let tries = 1; home?.[bucket] === 0 && tries < HOME_TRIES_MAX; tries++) {
+  for (let tries = 1; localBuckets?.[bucket] === 0 && tries < LOCAL_TRIES_MAX; tries++) {
     bucket = random.nextBelow(SERVICE_BUCKET_COUNT);
   }
   return bucket;
@@ -101,12 +101,12 @@ function chooseBucket(random: Random, home: Uint8Array | undefined): number {
 /**
  * Varies the key's last two digits until it maps to a local bucket. If none does, returns the key.
  */
-function keyAtHome(key: string, home: Uint8Array): string {
-  if (home[serviceBucketOf(key)] === 1) return key;
+function keyInLocalBucket(key: string, localBuckets: Uint8Array): string {
+  if (localBuckets[serviceBucketOf(key)] === 1) return key;
   const start = key.slice(0, -2);
-  for (let tries = 1; tries < HOME_TRIES_MAX; tries++) {
+  for (let tries = 1; tries < LOCAL_TRIES_MAX; tries++) {
     const other = start + tries.toString().padStart(2, "0");
-    if (home[serviceBucketOf(other)] === 1) return other;
+    if (localBuckets[serviceBucketOf(other)] === 1) return other;
   }
   return key;
 }

@@ -15,7 +15,7 @@ export interface RecordLimits {
 
 const LIMITS: RecordLimits = { records: 1_024, bytes: 32 * 1024 * 1024, refusals: 50_000 };
 /** Refusals per progress message, since most gRPC clients accept no message above 4 MiB. */
-const TOLD_MAX = 1_000;
+const REFUSALS_PER_REPORT_MAX = 1_000;
 
 /** A record that is ready to be submitted. */
 export interface SourceRecord {
@@ -46,13 +46,13 @@ export class RecordStream<Refusal> {
   readonly #limits: RecordLimits;
   readonly #refusalOf: (offset: number, error: unknown) => Refusal | undefined;
   /** Records in flight, ordered by offset. */
-  readonly #underWay: Entry<Refusal>[] = [];
+  readonly #inFlight: Entry<Refusal>[] = [];
   readonly #lastOfKey = new Map<string, Promise<void>>();
   #bytes = 0;
   #committedOffset: number | undefined;
   /** A sender repeats every uncommitted record, so it hears only of committed refusals. */
   #refused: Entry<Refusal>[] = [];
-  #hasNews = false;
+  #hasUpdates = false;
   #isEnded = false;
   /** The reason why further records are not accepted. `isCut` is set once a record was dropped. */
   #stop: { readonly error: unknown; isCut: boolean } | undefined;
@@ -82,7 +82,7 @@ export class RecordStream<Refusal> {
         if (this.#lastOfKey.get(orderKey) === done) this.#lastOfKey.delete(orderKey);
       });
     }
-    await this.#room();
+    await this.#waitForCapacity();
   }
 
   /** Adds a record that is already refused. Resolves and rejects like `add`. */
@@ -91,12 +91,12 @@ export class RecordStream<Refusal> {
     if (entry === undefined) return;
     entry.refusal = refusal;
     this.#finish(entry);
-    await this.#room();
+    await this.#waitForCapacity();
   }
 
   /** Resolves when all records so far are done, or the stream has failed. */
   async drain(): Promise<void> {
-    while (this.#underWay.length > 0 && this.#failure === undefined) await this.#changed();
+    while (this.#inFlight.length > 0 && this.#failure === undefined) await this.#changed();
   }
 
   /** Signals that the source has no more records. */
@@ -127,7 +127,7 @@ export class RecordStream<Refusal> {
   async *progress(): AsyncGenerator<RecordProgress<Refusal>> {
     try {
       while (!this.#isOver()) {
-        if (this.#hasNews) yield* this.#news();
+        if (this.#hasUpdates) yield* this.#takeUpdates();
         else await this.#changed();
       }
     } finally {
@@ -137,24 +137,24 @@ export class RecordStream<Refusal> {
 
   /** @throws the error that stopped the stream */
   #isOver(): boolean {
-    if (this.#hasNews) return false;
+    if (this.#hasUpdates) return false;
     if (this.#failure !== undefined) throw this.#failure.error;
-    if (this.#underWay.length > 0) return false;
+    if (this.#inFlight.length > 0) return false;
     if (this.#isEnded && this.#stop?.isCut !== true) return true;
     if (this.#stop !== undefined) throw this.#stop.error;
     return false;
   }
 
-  *#news(): Generator<RecordProgress<Refusal>> {
+  *#takeUpdates(): Generator<RecordProgress<Refusal>> {
     const refused = this.#refused;
     const committedOffset = this.#committedOffset;
     this.#refused = [];
-    this.#hasNews = false;
+    this.#hasUpdates = false;
     this.#wake();
     const refusalsOf = (entries: readonly Entry<Refusal>[]) =>
       entries.map(({ refusal }) => refusal as Refusal);
-    while (refused.length > TOLD_MAX) {
-      const some = refused.splice(0, TOLD_MAX);
+    while (refused.length > REFUSALS_PER_REPORT_MAX) {
+      const some = refused.splice(0, REFUSALS_PER_REPORT_MAX);
       yield { committedOffset: some.at(-1)?.offset, refused: refusalsOf(some) };
     }
     yield { committedOffset, refused: refusalsOf(refused) };
@@ -171,7 +171,7 @@ export class RecordStream<Refusal> {
       return undefined;
     }
     const entry: Entry<Refusal> = { offset, isDone: false };
-    this.#underWay.push(entry);
+    this.#inFlight.push(entry);
     return entry;
   }
 
@@ -200,22 +200,22 @@ export class RecordStream<Refusal> {
 
   #finish(entry: Entry<Refusal>): void {
     entry.isDone = true;
-    while (this.#underWay[0]?.isDone === true) {
-      const done = this.#underWay.shift() as Entry<Refusal>;
+    while (this.#inFlight[0]?.isDone === true) {
+      const done = this.#inFlight.shift() as Entry<Refusal>;
       if (done.refusal !== undefined) this.#refused.push(done);
       this.#committedOffset = done.offset;
-      this.#hasNews = true;
+      this.#hasUpdates = true;
     }
     this.#wake();
   }
 
-  async #room(): Promise<void> {
+  async #waitForCapacity(): Promise<void> {
     while (this.#isFull && this.#failure === undefined) await this.#changed();
   }
 
   get #isFull(): boolean {
     const { records, bytes, refusals } = this.#limits;
-    const isBusy = this.#underWay.length >= records || this.#bytes >= bytes;
+    const isBusy = this.#inFlight.length >= records || this.#bytes >= bytes;
     return isBusy || this.#refused.length >= refusals;
   }
 

@@ -2,7 +2,7 @@ import type { HandlerType, Retention } from "#core/model/index";
 import type { HandlerOptions } from "#runtime/schema/index";
 
 /** The inputs that decide how long a new invocation is retained. */
-export interface RetentionFacts {
+export interface RetentionInputs {
   readonly handlerType: HandlerType;
   readonly options: HandlerOptions;
   readonly hasIdempotencyKey: boolean;
@@ -13,7 +13,7 @@ export function retentionOf({
   handlerType,
   options,
   hasIdempotencyKey,
-}: RetentionFacts): Retention {
+}: RetentionInputs): Retention {
   const { journalRetentionMs } = options;
   const completionMs =
     handlerType === "workflow"

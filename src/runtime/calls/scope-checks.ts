@@ -21,19 +21,19 @@ export type FlowProblem =
   | { readonly kind: "limit-key-without-scope" };
 
 /** A value that passed its checks, or the problem that they found. */
-export type Checked<T> =
+export type FlowCheckResult<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly problem: FlowProblem };
 
 const LIMIT_KEY_COMPONENTS_MAX = 2;
-const NONE: Checked<undefined> = { ok: true, value: undefined };
+const NONE: FlowCheckResult<undefined> = { ok: true, value: undefined };
 
 /** Checks the scope of a call to a service of some type. */
 export function checkScope(
   scope: string | undefined,
   serviceType: ServiceType,
   features: FlowFeatures,
-): Checked<string | undefined> {
+): FlowCheckResult<string | undefined> {
   if (scope === undefined) return NONE;
   const reason = findScopeNameProblem(scope);
   if (reason !== undefined) return refuse({ kind: "scope-malformed", reason });
@@ -52,7 +52,7 @@ export function checkScope(
 export function checkLimitKey(
   limitKey: string | undefined,
   scope: string | undefined,
-): Checked<string | undefined> {
+): FlowCheckResult<string | undefined> {
   if (limitKey === undefined || limitKey === "") return NONE;
   const components = limitKey.split("/");
   if (components.length > 1 && components.at(-1) === "") components.pop();
@@ -70,6 +70,6 @@ export function checkLimitKey(
   return { ok: true, value: components.join("/") };
 }
 
-function refuse(problem: FlowProblem): Checked<never> {
+function refuse(problem: FlowProblem): FlowCheckResult<never> {
   return { ok: false, problem };
 }

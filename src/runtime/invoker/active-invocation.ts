@@ -12,10 +12,15 @@ import type { AttemptStream } from "./attempt-stream.ts";
 import type { AttemptTrace } from "./attempt-tracer.ts";
 import { type Deadline, NOT_SCHEDULED } from "./deadlines.ts";
 import type { InvocationLimits } from "./invocation-limits.ts";
-import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
-import type { AfterFailure, AttemptResult } from "./invoker-observer.ts";
-import type { Line } from "./line.ts";
-import type { Waiting } from "./quota.ts";
+import type {
+  AttemptToken,
+  InvocationHandover,
+  InvokerHost,
+  InvokerStatus,
+} from "./invoker-contract.ts";
+import type { AttemptResult, FailureAction } from "./invoker-observer.ts";
+import type { IntrusiveQueue } from "./line.ts";
+import type { SlotWaiter } from "./quota.ts";
 import type { Trial } from "./release-trial.ts";
 import { DEFAULT_RETRY_POLICY } from "./retry-policy.ts";
 
@@ -40,7 +45,7 @@ export interface ActiveInvocationDriver {
  * `ParkedInvocations` may replace one that backs off by a row, which must hold what outlasts an
  * attempt.
  */
-export class ActiveInvocation implements Deadline, Waiting {
+export class ActiveInvocation implements Deadline, SlotWaiter {
   readonly #driver: ActiveInvocationDriver;
   readonly host: InvokerHost;
   readonly invocationId: InvocationId;
@@ -112,12 +117,12 @@ export class ActiveInvocation implements Deadline, Waiting {
   dueMs = 0;
   heapIndex = NOT_SCHEDULED;
 
-  // Fields of `Waiting`, written by `Quota` and `Outages`.
-  line: Line<Waiting> | undefined = undefined;
-  before: Waiting | undefined = undefined;
-  behind: Waiting | undefined = undefined;
+  // Fields of `SlotWaiter`, written by `SlotQuota` and `Outages`.
+  line: IntrusiveQueue<SlotWaiter> | undefined = undefined;
+  before: SlotWaiter | undefined = undefined;
+  behind: SlotWaiter | undefined = undefined;
 
-  constructor(driver: ActiveInvocationDriver, host: InvokerHost, handover: Handover) {
+  constructor(driver: ActiveInvocationDriver, host: InvokerHost, handover: InvocationHandover) {
     this.#driver = driver;
     this.host = host;
     this.invocationId = handover.invocationId;
@@ -135,7 +140,7 @@ export class ActiveInvocation implements Deadline, Waiting {
     return this.host.partitionId;
   }
 
-  /** Called by `Quota`. */
+  /** Called by `SlotQuota`. */
   start(): void {
     this.#driver.startAttempt(this);
   }
@@ -168,7 +173,7 @@ export class ActiveInvocation implements Deadline, Waiting {
     this.trial?.note(events);
   }
 
-  noteEnd(result: AttemptResult | "abandoned", cause?: AttemptFailure, next?: AfterFailure): void {
+  noteEnd(result: AttemptResult | "abandoned", cause?: AttemptFailure, next?: FailureAction): void {
     this.trace?.end(result, cause);
     this.trace = undefined;
     const sinceMs = (this.isFailing ? this.failingSinceMs : this.lastStartAtMs) ?? 0;

@@ -25,20 +25,20 @@ import type {
   RetryPolicy,
   SchemaView,
 } from "#runtime/schema/index";
-import type { AttemptFacts, ResolveCommand } from "./attempt/attempt.ts";
+import type { AttemptContext, ResolveCommand } from "./attempt/attempt.ts";
 import { causeOf } from "./attempt/failure-cause.ts";
 import type { AttemptInput, EagerState } from "./invoker-contract.ts";
 import type { InvokerLimits } from "./limits.ts";
-import type { Joined } from "./release-trial.ts";
+import type { ReleaseAssignment } from "./release-trial.ts";
 
 /** The deployment, protocol version and options with which an attempt runs. */
 export interface AttemptPlan {
   readonly deployment: ResolvedDeployment;
   readonly version: ProtocolVersion;
   readonly options: HandlerOptions;
-  readonly used?: AttemptFacts["used"];
+  readonly used?: AttemptContext["used"];
   readonly scopeRule?: ScopeRule | undefined;
-  readonly side?: Joined["side"] | undefined;
+  readonly side?: ReleaseAssignment["side"] | undefined;
 }
 
 /** A plan, or the reason why there is none. In that case the retry policy decides what follows. */
@@ -61,7 +61,7 @@ export function planAttempt(
   input: AttemptInput,
   view: SchemaView,
   versionMax: number,
-  joined?: Joined,
+  joined?: ReleaseAssignment,
 ): PlannedAttempt {
   const schema = view.forAcceptedCalls ?? view;
   const { target } = input;
@@ -158,7 +158,7 @@ const LAMBDA_EAGER_BYTES_MAX = 4 * 1024 * 1024;
  * Returns how many bytes of state the Start message may carry, or 0 for none. The handler reads the
  * rest on demand.
  */
-export function eagerStateRoom(
+export function eagerStateBudget(
   input: AttemptInput,
   plan: AttemptPlan,
   { eagerStateBytesMax }: InvokerLimits,
@@ -167,8 +167,11 @@ export function eagerStateRoom(
     input.target.serviceType !== "service" && plan.options.preloadedStateKeys?.length !== 0;
   if (!isWanted) return 0;
   if (plan.deployment.lambda === undefined) return eagerStateBytesMax;
-  const room = input.entries.reduce((left, { body }) => left - body.length, LAMBDA_EAGER_BYTES_MAX);
-  return Math.max(0, Math.min(room, eagerStateBytesMax));
+  const available = input.entries.reduce(
+    (left, { body }) => left - body.length,
+    LAMBDA_EAGER_BYTES_MAX,
+  );
+  return Math.max(0, Math.min(available, eagerStateBytesMax));
 }
 
 /**
@@ -178,11 +181,11 @@ export function eagerStateRoom(
 export const NO_EAGER_STATE: EagerState = { entries: [], partial: true };
 
 /** Builds the fixed inputs of the attempt's state machine. */
-export function factsOf(
+export function attemptContextOf(
   input: AttemptInput,
   plan: AttemptPlan,
   shared: { readonly limits: InvokerLimits; readonly resolveCommand: ResolveCommand },
-): AttemptFacts {
+): AttemptContext {
   let commandCount = 0;
   let hasOutput = false;
   for (const { type } of input.entries) {

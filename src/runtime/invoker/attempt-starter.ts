@@ -7,9 +7,9 @@ import { causeOf } from "./attempt/failure-cause.ts";
 import { findUnfinishedSteps } from "./attempt/own-steps.ts";
 import {
   type AttemptPlan,
-  eagerStateRoom,
+  attemptContextOf,
+  eagerStateBudget,
   encodeReplay,
-  factsOf,
   NO_EAGER_STATE,
   planAttempt,
 } from "./attempt-plan.ts";
@@ -18,15 +18,15 @@ import type { DeploymentCalls } from "./deployment-call.ts";
 import type { AttemptInput, EagerState } from "./invoker-contract.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
 import { confirmGrant } from "./late-grants.ts";
-import { joinRelease, mayLackRelease } from "./release-trial.ts";
-import type { SlotRelief } from "./slot-relief.ts";
+import { assignReleaseSide, mayLackRelease } from "./release-trial.ts";
+import type { SlotPreemption } from "./slot-relief.ts";
 import type { OpenRequest } from "./transport/transport.ts";
 
-export interface StarterParts {
+export interface AttemptStarterOptions {
   readonly options: InvokerOptions;
   readonly environment: StreamEnvironment;
   readonly calls: DeploymentCalls;
-  readonly relief: SlotRelief;
+  readonly preemption: SlotPreemption;
   readonly resolveCommand: ResolveCommand;
   /** Returns the listener for the events of an invocation's stream. */
   ownerOf(active: ActiveInvocation): AttemptOwner;
@@ -45,10 +45,10 @@ interface PreparedAttempt {
 
 /** Starts attempts: reads journal and state, chooses the deployment, opens the stream. */
 export class AttemptStarter {
-  readonly #parts: StarterParts;
+  readonly #parts: AttemptStarterOptions;
   readonly #options: InvokerOptions;
 
-  constructor(parts: StarterParts) {
+  constructor(parts: AttemptStarterOptions) {
     this.#parts = parts;
     this.#options = parts.options;
   }
@@ -87,7 +87,7 @@ export class AttemptStarter {
     const schema = this.#options.schema();
     active.schemaVersion = schema.version;
     const split = schema.splitOf?.(input.target.service, input.target.handler);
-    const joined = split && joinRelease(active, input, split, this.#options.trials);
+    const joined = split && assignReleaseSide(active, input, split, this.#options.trials);
     const planned = planAttempt(input, schema, versionMax, joined);
     active.trace = this.#options.tracer?.beginAttempt({
       invocationId: active.invocationId,
@@ -111,7 +111,7 @@ export class AttemptStarter {
     const { limits } = this.#parts.environment;
     active.retryPolicy = plan.options.retryPolicy;
     active.lastDeploymentId = plan.deployment.id;
-    const bytesMax = eagerStateRoom(input, plan, limits);
+    const bytesMax = eagerStateBudget(input, plan, limits);
     if (bytesMax === 0) {
       this.#openStream(active, { input, plan, state: NO_EAGER_STATE });
       return;
@@ -141,10 +141,10 @@ export class AttemptStarter {
   }
 
   #openStream(active: ActiveInvocation, { input, plan, state }: PreparedAttempt): void {
-    const { environment, calls, relief, resolveCommand } = this.#parts;
+    const { environment, calls, preemption, resolveCommand } = this.#parts;
     const { deployment, version, options } = plan;
     if (state.isCut === true) environment.observer.onEagerStateTruncated?.();
-    const facts = factsOf(input, plan, { limits: environment.limits, resolveCommand });
+    const context = attemptContextOf(input, plan, { limits: environment.limits, resolveCommand });
     const request = calls.requestOf({
       deployment,
       version,
@@ -160,7 +160,7 @@ export class AttemptStarter {
     });
     const inactivityTimeoutMs = options.ownInactivityTimeoutMs ?? options.inactivityTimeoutMs;
     const owner = this.#parts.ownerOf(active);
-    const attempt = createAttempt(facts, findUnfinishedSteps(input.entries));
+    const attempt = createAttempt(context, findUnfinishedSteps(input.entries));
     active.journalLength = input.entries.length;
     const mode = deployment.protocolMode;
     const { invocationId } = active;
@@ -174,7 +174,7 @@ export class AttemptStarter {
     const { trial } = active;
     const timed = trial && { ...request, onDequeued: () => trial.timeFromNow() };
     stream.open(transport, withReceipt(timed ?? request, active, stream), replay);
-    relief.onOpened(transport);
+    preemption.onOpened(transport);
     if (active.pendingCalls.length === 0) return;
     for (const repeat of active.pendingCalls.splice(0)) repeat(stream);
   }

@@ -1,7 +1,7 @@
 import type { Clock } from "#base/clock";
 import type { AttemptEvent, Future, InvocationId, JournalEntry } from "#core/model/index";
 import { FrameDecoder } from "#core/service-protocol/index";
-import { advance } from "./attempt/advance.ts";
+import { advanceAttempt } from "./attempt/advance.ts";
 import type {
   Attempt,
   AttemptAction,
@@ -12,13 +12,13 @@ import { isInStep } from "./attempt/attempt.ts";
 import { type Deadline, type Deadlines, NOT_SCHEDULED } from "./deadlines.ts";
 import type { AttemptMode, InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerLimits } from "./limits.ts";
-import type { InLine, Line } from "./line.ts";
+import type { IntrusiveQueue, IntrusiveQueueItem } from "./line.ts";
 import type { MemoryBudget, MemoryWaiter } from "./memory-budget.ts";
 import { parseRetryAfter } from "./retry-after.ts";
-import { SUSPECT_BYTES_MIN, type Suspects } from "./suspects.ts";
+import { type CrashSuspects, SUSPECT_BYTES_MIN } from "./suspects.ts";
 import {
   hasRunNothing,
-  mayOutlive,
+  mayOutliveStream,
   type OpenRequest,
   REFUSAL_STATUSES,
   type RequestStream,
@@ -35,7 +35,7 @@ const LARGE_BYTES = 1024 * 1024;
 type HeldCommand = Extract<AttemptAction, { readonly kind: "look-up" }> & {
   /** Data that arrived after the command. Reading is paused, so there is little of it. */
   readonly chunks: Uint8Array[];
-  isAsked: boolean;
+  isLookupStarted: boolean;
   /** True if the response ended while the command was held. */
   isLast: boolean;
 };
@@ -59,17 +59,17 @@ export interface StreamEnvironment {
   readonly limits: InvokerLimits;
   readonly memory: MemoryBudget;
   /** Records which invocation's large message is being read, in case it crashes the process. */
-  readonly suspects: Suspects | undefined;
+  readonly suspects: CrashSuspects | undefined;
   readonly observer: InvokerObserver;
   /** Streams whose handlers can be asked to suspend, longest idle first. */
-  readonly silent: Line<AttemptStream>;
+  readonly silent: IntrusiveQueue<AttemptStream>;
   /** True if the owner calls `onReportApplied` for each report, which enables backpressure. */
   readonly countsAppliedReports: boolean;
   /** Called for the head of each response that is no gateway error. */
   onResponse(invocationId: InvocationId): void;
 }
 
-export interface StreamParts {
+export interface AttemptStreamOptions {
   readonly owner: AttemptOwner;
   readonly attempt: Attempt;
   readonly invocationId: InvocationId;
@@ -86,7 +86,7 @@ export interface StreamParts {
  * `farewell` runs when the stream is closed but its handler may still be running.
  */
 export class AttemptStream
-  implements StreamHandlers, Deadline, InLine<AttemptStream>, MemoryWaiter
+  implements StreamHandlers, Deadline, IntrusiveQueueItem<AttemptStream>, MemoryWaiter
 {
   readonly #owner: AttemptOwner;
   readonly #attempt: Attempt;
@@ -98,7 +98,7 @@ export class AttemptStream
   #request: RequestStream | undefined;
   #timer: "inactivity" | "abort" | "drain" | "farewell" = "inactivity";
   /** The unused part of the inactivity timeout, if the handler was asked to suspend early. */
-  #patienceMs = 0;
+  #unusedInactivityMs = 0;
   /** True once the handler's grace period for ending has expired. */
   #hadGrace = false;
   #lastActivityMs = 0;
@@ -122,8 +122,8 @@ export class AttemptStream
   dueMs = 0;
   heapIndex = NOT_SCHEDULED;
 
-  // Fields of `InLine`, written by `Line`.
-  line: Line<AttemptStream> | undefined = undefined;
+  // Fields of `IntrusiveQueueItem`, written by `IntrusiveQueue`.
+  line: IntrusiveQueue<AttemptStream> | undefined = undefined;
   before: AttemptStream | undefined = undefined;
   behind: AttemptStream | undefined = undefined;
 
@@ -135,7 +135,7 @@ export class AttemptStream
    * True while the attempt is over but its handler may still be running. It becomes false when the
    * response ends or the grace period expires, and then `onGone` is called.
    */
-  isDeparting = false;
+  mayStillRun = false;
   /** True if the invocation had a grant from its limits when the stream opened. */
   isLimited = false;
   /** The deployment has confirmed that it has the request, before the head of its response. */
@@ -148,7 +148,7 @@ export class AttemptStream
   isGatewayError = false;
   onGone: (() => void) | undefined;
 
-  constructor(parts: StreamParts, environment: StreamEnvironment) {
+  constructor(parts: AttemptStreamOptions, environment: StreamEnvironment) {
     this.#owner = parts.owner;
     this.#attempt = parts.attempt;
     this.#invocationId = parts.invocationId;
@@ -207,7 +207,7 @@ export class AttemptStream
     this.#write(replay);
     this.#lastActivityMs = this.#environment.clock.monotonicMs();
     if (this.#attempt.phase === "half-closed") {
-      this.#patienceMs = this.#inactivityTimeoutMs;
+      this.#unusedInactivityMs = this.#inactivityTimeoutMs;
       this.#endRequest();
     }
     this.#arm();
@@ -240,20 +240,20 @@ export class AttemptStream
     if (!this.#isPaused || this.#unappliedBytes > this.#environment.limits.unappliedBytesMax)
       return;
     this.#isPaused = false;
-    this.#readOn();
+    this.#resumeReading();
   }
 
   /** Called by `MemoryBudget` when reading of the large message can resume. */
   onMemory(): void {
     this.#awaitsMemory = false;
     this.#noteActivity();
-    this.#readOn();
+    this.#resumeReading();
   }
 
   /** Asks the handler to suspend now. It keeps the rest of its inactivity timeout. */
   askToSuspend(): void {
     if (this.#attempt.phase !== "live") return;
-    this.#patienceMs = Math.max(0, this.#inactivityTimeoutMs - this.silentMs);
+    this.#unusedInactivityMs = Math.max(0, this.#inactivityTimeoutMs - this.silentMs);
     this.#advanceAndSettle({ kind: "inactivity-timeout" });
   }
 
@@ -266,7 +266,7 @@ export class AttemptStream
       return;
     }
     this.#attempt.phase = "over";
-    this.isDeparting = true;
+    this.mayStillRun = true;
     this.#drain();
   }
 
@@ -274,7 +274,7 @@ export class AttemptStream
   close(): void {
     if (this.#isClosed) return;
     this.#attempt.phase = "over";
-    this.isDeparting = this.isInStep;
+    this.mayStillRun = this.isInStep;
     this.#request?.reset();
     this.#finishStream();
   }
@@ -305,7 +305,7 @@ export class AttemptStream
   #readMessages(chunk: Uint8Array): void {
     this.#decoder.push(chunk);
     let isActive = false;
-    let suspects: Suspects | undefined;
+    let suspects: CrashSuspects | undefined;
     const { awaitingOn } = this.#attempt;
     // The outcome ends the loop: what follows a terminal or a failing message is discarded.
     while (this.#outcome === undefined && this.#held === undefined) {
@@ -329,14 +329,15 @@ export class AttemptStream
     this.#settle();
     if (this.#attempt.awaitingOn !== awaitingOn) this.#owner.onAwaiting(this);
     suspects?.hasRead(this.#invocationId);
-    if (this.#held === undefined) this.#makeRoom();
+    if (this.#held === undefined) this.#reserveLarge();
     else this.#lookUp(this.#held);
   }
 
   /** Waits until the earlier commands are applied, so that the handler sees its own changes. */
   #lookUp(held: HeldCommand): void {
-    if (held.isAsked || this.#reportBytes.length > 0 || this.#attempt.phase === "over") return;
-    held.isAsked = true;
+    if (held.isLookupStarted || this.#reportBytes.length > 0 || this.#attempt.phase === "over")
+      return;
+    held.isLookupStarted = true;
     held.late.lookUp((resolved) => {
       this.#held = undefined;
       if (this.#attempt.phase !== "over") {
@@ -345,7 +346,7 @@ export class AttemptStream
         this.#readMessages(Buffer.concat(held.chunks));
       }
       if (held.isLast) this.onEnd();
-      else if (!this.#isClosed) this.#readOn();
+      else if (!this.#isClosed) this.#resumeReading();
     });
   }
 
@@ -354,7 +355,7 @@ export class AttemptStream
       this.#held.isLast = true;
       return;
     }
-    this.isDeparting = false;
+    this.mayStillRun = false;
     this.#advanceAndSettle({ kind: "end-of-stream" });
     this.#finishStream();
   }
@@ -362,7 +363,7 @@ export class AttemptStream
   onError(error: TransportError): void {
     this.isUnreachable = error.code === "CONNECT_FAILED";
     if (!this.hasHead) this.neverStarted = hasRunNothing(error);
-    this.isDeparting = this.isInStep && mayOutlive(error);
+    this.mayStillRun = this.isInStep && mayOutliveStream(error);
     this.#advanceAndSettle({ kind: "stream-failed", message: error.message });
     this.#finishStream();
   }
@@ -400,7 +401,7 @@ export class AttemptStream
   #timeoutMs(): number {
     if (this.#timer === "inactivity") return this.#inactivityTimeoutMs;
     const { drainTimeoutMs } = this.#environment.limits;
-    return this.#patienceMs + this.#attempt.facts.abortTimeoutMs + drainTimeoutMs;
+    return this.#unusedInactivityMs + this.#attempt.context.abortTimeoutMs + drainTimeoutMs;
   }
 
   #arm(): void {
@@ -434,7 +435,7 @@ export class AttemptStream
   }
 
   #advance(event: AttemptInputEvent): void {
-    for (const action of advance(this.#attempt, event)) this.#carryOut(action);
+    for (const action of advanceAttempt(this.#attempt, event)) this.#carryOut(action);
   }
 
   #carryOut(action: AttemptAction): void {
@@ -454,10 +455,10 @@ export class AttemptStream
         this.#held = {
           ...action,
           chunks: [this.#decoder.takeRest()],
-          isAsked: false,
+          isLookupStarted: false,
           isLast: false,
         };
-        this.#giveRoomBack();
+        this.#freeLarge();
         this.#request?.pauseReading();
         return;
       case "finish":
@@ -492,7 +493,7 @@ export class AttemptStream
     this.#request?.pauseReading();
   }
 
-  #readOn(): void {
+  #resumeReading(): void {
     if (!this.#isPaused && !this.#awaitsMemory && !this.#held) this.#request?.resumeReading();
   }
 
@@ -500,9 +501,9 @@ export class AttemptStream
    * Reserves memory for a large message until it is reported. Without memory, reading pauses and
    * the deployment waits.
    */
-  #makeRoom(): void {
+  #reserveLarge(): void {
     const bytes = this.#decoder.awaitedBytes;
-    if (bytes === 0) this.#giveRoomBack();
+    if (bytes === 0) this.#freeLarge();
     if (bytes < LARGE_BYTES || this.#largeBytes > 0 || this.#attempt.phase === "over") return;
     this.#largeBytes = bytes;
     if (this.#environment.memory.takeLarge(bytes, this)) return;
@@ -510,7 +511,7 @@ export class AttemptStream
     this.#request?.pauseReading();
   }
 
-  #giveRoomBack(): void {
+  #freeLarge(): void {
     const bytes = this.#largeBytes;
     if (bytes === 0) return;
     const { memory } = this.#environment;
@@ -529,7 +530,7 @@ export class AttemptStream
     const { deadlines, limits } = this.#environment;
     this.#hold(0);
     const wasHeldUp = this.#isPaused || this.#awaitsMemory || this.#held !== undefined;
-    this.#giveRoomBack();
+    this.#freeLarge();
     this.#endRequest();
     this.line?.remove(this);
     if (wasHeldUp) this.#request?.resumeReading();
@@ -549,9 +550,9 @@ export class AttemptStream
     const { deadlines, limits } = this.#environment;
     this.#isClosed = true;
     this.#hold(0);
-    this.#giveRoomBack();
+    this.#freeLarge();
     this.line?.remove(this);
-    if (this.isDeparting && !this.#hadGrace) {
+    if (this.mayStillRun && !this.#hadGrace) {
       this.#timer = "farewell";
       deadlines.schedule(this, limits.drainTimeoutMs);
       return;
@@ -561,7 +562,7 @@ export class AttemptStream
   }
 
   #leaveForGood(): void {
-    this.isDeparting = false;
+    this.mayStillRun = false;
     const { onGone } = this;
     this.onGone = undefined;
     onGone?.();

@@ -1,14 +1,14 @@
 import type { Clock } from "#base/clock";
 import type { ActiveInvocation } from "./active-invocation.ts";
 import { type Deadline, type Deadlines, NOT_SCHEDULED } from "./deadlines.ts";
-import type { ParkedRows, Row } from "./parked-rows.ts";
+import type { ParkedRow, ParkedRows } from "./parked-rows.ts";
 
 /** Retry times are rounded up to share timers, by at most a 16th of the delay and at most this. */
 export const LATE_MS_MAX = 64;
 /** Maximum of started retries that the deployment has not taken yet (see `isTaken`). */
 const UNTAKEN_MAX = 512;
 /** Interval between two checks of which retries the deployment has taken. */
-const LOOK_MS = 50;
+const CHECK_INTERVAL_MS = 50;
 /** A request counts as taken after this time, since some deployments respond only at the end. */
 const TAKEN_MS = 250;
 /** Maximum of retries without a response. More would only slow a deployment that is behind. */
@@ -18,9 +18,9 @@ const UNANSWERED_MAX = 1_024;
  */
 const LONG_MS = 60_000;
 /** Due retries that are processed before yielding to the event loop. */
-const AT_ONCE_MAX = 10_000;
+const RETRIES_PER_TICK_MAX = 10_000;
 
-export interface BacklogParts {
+export interface RetryBacklogOptions {
   readonly rows: ParkedRows<unknown>;
   readonly clock: Clock;
   readonly deadlines: Deadlines;
@@ -28,14 +28,14 @@ export interface BacklogParts {
    * Counts a due retry as failed without sending it, and returns the delay until the next. Returns
    * undefined if the retry must really be sent.
    */
-  shareFailure(row: Row): number | undefined;
+  shareFailure(row: ParkedRow): number | undefined;
   /** Takes an invocation out of the table of parked rows, and starts its due retry. */
-  retry(row: Row): ActiveInvocation;
+  retry(row: ParkedRow): ActiveInvocation;
 }
 
 /** Retries that are due at the same time. */
 interface Batch extends Deadline {
-  readonly list: Row;
+  readonly list: ParkedRow;
 }
 
 /**
@@ -43,14 +43,14 @@ interface Batch extends Deadline {
  * retries stay in the table until earlier retries have got a slot, read their journal and been
  * taken by the deployment.
  */
-export class Backlog implements Deadline {
-  readonly #parts: BacklogParts;
+export class RetryBacklog implements Deadline {
+  readonly #parts: RetryBacklogOptions;
   readonly #batches = new Map<number, Batch>();
-  readonly #due: Row;
+  readonly #due: ParkedRow;
   #unanswered: ActiveInvocation[] = [];
   /** The length that `#unanswered` may reach before it is checked again. */
-  #room = UNTAKEN_MAX;
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #capacity = UNTAKEN_MAX;
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
   /** Number of rows. The owner maintains it, and closes the backlog when it reaches 0. */
   count = 0;
 
@@ -58,13 +58,13 @@ export class Backlog implements Deadline {
   dueMs = 0;
   heapIndex = NOT_SCHEDULED;
 
-  constructor(parts: BacklogParts) {
+  constructor(parts: RetryBacklogOptions) {
     this.#parts = parts;
     this.#due = parts.rows.addList();
   }
 
   /** Returns the list for rows that are due after this delay. */
-  listAfter(delayMs: number): Row {
+  listAfter(delayMs: number): ParkedRow {
     const { rows, clock, deadlines } = this.#parts;
     let stepMs = LATE_MS_MAX;
     while (stepMs > 1 && stepMs * 16 > delayMs) stepMs /= 2;
@@ -83,12 +83,12 @@ export class Backlog implements Deadline {
     return batch.list;
   }
 
-  get firstDue(): Row | undefined {
+  get firstDue(): ParkedRow | undefined {
     return this.#parts.rows.firstOf(this.#due);
   }
 
   /** A row whose retry is not due yet. */
-  get firstEarly(): Row | undefined {
+  get firstEarly(): ParkedRow | undefined {
     for (const [dueMs, batch] of this.#batches) {
       const row = this.#parts.rows.firstOf(batch.list);
       if (row !== undefined) return row;
@@ -100,11 +100,11 @@ export class Backlog implements Deadline {
   /** Processes the due retries in order. */
   fire(): void {
     const { rows, deadlines } = this.#parts;
-    for (let left = AT_ONCE_MAX; this.count > 0; left--) {
+    for (let left = RETRIES_PER_TICK_MAX; this.count > 0; left--) {
       const row = this.firstDue;
       if (row === undefined) return;
-      if (left === 0 || !this.#hasRoom()) {
-        deadlines.schedule(this, left === 0 ? 0 : LOOK_MS);
+      if (left === 0 || !this.#hasCapacity()) {
+        deadlines.schedule(this, left === 0 ? 0 : CHECK_INTERVAL_MS);
         return;
       }
       const delayMs = this.#parts.shareFailure(row);
@@ -134,15 +134,15 @@ export class Backlog implements Deadline {
     this.#parts.rows.remove(batch.list);
   }
 
-  #hasRoom(): boolean {
-    if (this.#unanswered.length < this.#room) return true;
+  #hasCapacity(): boolean {
+    if (this.#unanswered.length < this.#capacity) return true;
     const nowMs = this.#parts.clock.monotonicMs();
-    if (nowMs - this.#lookedAtMs < LOOK_MS) return false;
-    this.#lookedAtMs = nowMs;
+    if (nowMs - this.#checkedAtMs < CHECK_INTERVAL_MS) return false;
+    this.#checkedAtMs = nowMs;
     this.#unanswered = this.#unanswered.filter((active) => !isTaken(active, nowMs - LONG_MS));
     const taken = this.#unanswered.filter((active) => isTaken(active, nowMs - TAKEN_MS));
-    this.#room = Math.min(UNANSWERED_MAX, taken.length + UNTAKEN_MAX);
-    return this.#unanswered.length < this.#room;
+    this.#capacity = Math.min(UNANSWERED_MAX, taken.length + UNTAKEN_MAX);
+    return this.#unanswered.length < this.#capacity;
   }
 }
 

@@ -29,7 +29,7 @@ import { checkLimitKey, type FlowFeatures, type FlowProblem } from "#runtime/cal
 import type { SchemaView } from "#runtime/schema/index";
 import { describeMissingScope } from "#runtime/schema/scope-rule";
 import { sideOfCaller } from "#runtime/schema/split";
-import type { CommandRefusal, LateCommand, ResolvedCommand } from "./attempt/attempt.ts";
+import type { CommandRefusal, DeferredCommand, ResolvedCommand } from "./attempt/attempt.ts";
 import { readPermitRequest } from "./permit-request.ts";
 
 type CallCommand = Extract<WireCommand, { readonly kind: "call" | "one-way-call" }>;
@@ -47,7 +47,7 @@ const PERMITS_TARGET: InvocationTarget = {
  * The result of parsing a built-in call. `problem` is the handler's mistake. After `notYet`, the
  * same call may succeed later.
  */
-export type BuiltInAnswer =
+export type BuiltInCallResult =
   | BuiltInRequest
   | { readonly problem: string }
   | { readonly notYet: string };
@@ -60,7 +60,7 @@ export type BuiltInCalls = (
     readonly calleeId: InvocationId;
     readonly caller?: CallingHandler | undefined;
   },
-) => BuiltInAnswer | { lookUp(): Promise<BuiltInAnswer> };
+) => BuiltInCallResult | { lookUp(): Promise<BuiltInCallResult> };
 
 export interface CallResolverOptions extends IdSources {
   readonly builtIn?: BuiltInCalls | undefined;
@@ -70,7 +70,7 @@ export interface CallResolverOptions extends IdSources {
 
 /**
  * Resolves the commands of all handlers on a node. It works synchronously, except for built-in
- * calls that need a lookup, for which it returns a `LateCommand`.
+ * calls that need a lookup, for which it returns a `DeferredCommand`.
  */
 export class CallResolver {
   readonly #options: CallResolverOptions;
@@ -82,7 +82,7 @@ export class CallResolver {
   }
 
   /** Turns the ids and names of a decoded command into the form that the partition stores. */
-  resolve(command: WireCommand, caller: CallingHandler): ResolvedCommand | LateCommand {
+  resolve(command: WireCommand, caller: CallingHandler): ResolvedCommand | DeferredCommand {
     switch (command.kind) {
       case "call":
       case "one-way-call":
@@ -99,7 +99,7 @@ export class CallResolver {
     }
   }
 
-  #resolveAnyCall(command: CallCommand, caller: CallingHandler): ResolvedCommand | LateCommand {
+  #resolveAnyCall(command: CallCommand, caller: CallingHandler): ResolvedCommand | DeferredCommand {
     const { invocationIdCompletionId } = command;
     let { request } = command;
     const entry = this.#findHandler(request.service, request.handler);
@@ -150,7 +150,7 @@ export class CallResolver {
   #resolveUnregistered(
     command: CallCommand,
     caller: CallingHandler,
-  ): ResolvedCommand | LateCommand {
+  ): ResolvedCommand | DeferredCommand {
     const { service, handler } = command.request;
     const { schema, clock, builtIn } = this.#options;
     const isLater = command.kind === "one-way-call" && command.invokeTimeMs > clock.nowMs();
@@ -183,11 +183,11 @@ export class CallResolver {
     command: CallCommand,
     builtIn: BuiltInCalls,
     caller: CallingHandler,
-  ): ResolvedCommand | LateCommand {
+  ): ResolvedCommand | DeferredCommand {
     const ids = this.#withoutCallee(command);
     const isSend = command.kind !== "call";
     const answer = builtIn(command.request, { isSend, calleeId: ids.calleeId, caller });
-    const resolve = (read: BuiltInAnswer): ResolvedCommand => {
+    const resolve = (read: BuiltInCallResult): ResolvedCommand => {
       if ("notYet" in read) return refused(precondition("RT0018", read.notYet));
       if (!("problem" in read)) return accepted({ kind: "built-in", request: read, ...ids });
       if (isSend) return refused(precondition("RT0017", read.problem));

@@ -19,8 +19,8 @@ class DeadlineHeap extends Heap<Deadline> {
     return left.dueMs < right.dueMs;
   }
 
-  protected override onIndexChanged(item: Deadline, place: number): void {
-    item.heapIndex = place;
+  protected override onIndexChanged(item: Deadline, index: number): void {
+    item.heapIndex = index;
   }
 }
 

@@ -2,7 +2,7 @@ import { type InvocationId, instanceOf, isExclusive } from "#core/model/index";
 import type { ActiveInvocation } from "./active-invocation.ts";
 import type { AttemptStream } from "./attempt-stream.ts";
 
-interface Departure {
+interface AbandonedAttempt {
   readonly active: ActiveInvocation;
   readonly followers: (() => void)[];
 }
@@ -12,20 +12,20 @@ interface Departure {
  * concurrently with such a handler waits here: the next attempt of the same invocation, and the
  * next invocation that locks the same key.
  */
-export class Departures {
-  readonly #byName = new Map<string, Departure>();
+export class AbandonedAttempts {
+  readonly #byName = new Map<string, AbandonedAttempt>();
 
   /** Registers a stream that its invocation has left, if the handler may still be running. */
   add(active: ActiveInvocation, stream: AttemptStream): void {
-    if (!stream.isDeparting) return;
+    if (!stream.mayStillRun) return;
     const names = namesOf(active);
-    const departure: Departure = { active, followers: [] };
-    for (const name of names) this.#byName.set(name, departure);
+    const abandoned: AbandonedAttempt = { active, followers: [] };
+    for (const name of names) this.#byName.set(name, abandoned);
     stream.onGone = () => {
       for (const name of names) {
-        if (this.#byName.get(name) === departure) this.#byName.delete(name);
+        if (this.#byName.get(name) === abandoned) this.#byName.delete(name);
       }
-      for (const follow of departure.followers) follow();
+      for (const follow of abandoned.followers) follow();
     };
   }
 
@@ -43,9 +43,9 @@ export class Departures {
   awaitFor(active: ActiveInvocation, follow: () => void): boolean {
     if (this.#byName.size === 0) return false;
     for (const name of namesOf(active)) {
-      const departure = this.#byName.get(name);
-      if (departure === undefined) continue;
-      departure.followers.push(follow);
+      const abandoned = this.#byName.get(name);
+      if (abandoned === undefined) continue;
+      abandoned.followers.push(follow);
       return true;
     }
     return false;

@@ -23,7 +23,7 @@ interface CachedDeployment {
 }
 
 /** The parts of a request that differ from attempt to attempt. */
-export interface CallFacts {
+export interface AttemptRequestInfo {
   readonly deployment: ResolvedDeployment;
   readonly version: number;
   readonly invocationId: InvocationId;
@@ -46,20 +46,20 @@ export class DeploymentCalls {
   }
 
   /** Builds the request of one attempt. Throws `TransportError` if the URI cannot be used. */
-  requestOf(facts: CallFacts): OpenRequest {
-    const cached = this.#lookUp(facts.deployment);
-    const { service, handler, key } = facts.target;
-    const headers: HeaderField[] = [["x-restate-invocation-id", facts.invocationId]];
+  requestOf(info: AttemptRequestInfo): OpenRequest {
+    const cached = this.#lookUp(info.deployment);
+    const { service, handler, key } = info.target;
+    const headers: HeaderField[] = [["x-restate-invocation-id", info.invocationId]];
     if (key !== undefined) headers.push(["x-restate-service-key", encodeKey(key)]);
     if (this.#identity !== undefined) {
       headers.push(...this.#identity.headersFor(suffixOf(service, handler), key));
     }
-    const { traceParent } = facts;
+    const { traceParent } = info;
     if (traceParent !== undefined) headers.push(...traceHeadersOf(traceParent));
     return {
       method: "POST",
       path: pathOf(cached, service, handler),
-      staticHeaders: this.#staticHeaders(cached, facts.version),
+      staticHeaders: this.#staticHeaders(cached, info.version),
       headers,
     };
   }

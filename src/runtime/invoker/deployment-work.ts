@@ -20,7 +20,7 @@ interface CountedInvocations {
 }
 
 /** Invocations that are counted before yielding to the event loop. */
-const AT_ONCE_MAX = 10_000;
+const VISITS_PER_TICK_MAX = 10_000;
 
 /**
  * Counts invocations by deployment and state, without visiting parked rows. Deployments without
@@ -41,7 +41,7 @@ export async function countWork(
   };
   let visited = 0;
   for (const active of invocations) {
-    if (++visited % AT_ONCE_MAX === 0) await sleep(options.scheduler, 0);
+    if (++visited % VISITS_PER_TICK_MAX === 0) await sleep(options.scheduler, 0);
     const state = stateOf(active);
     if (state === undefined) continue;
     countsOf(active.lastDeploymentId ?? active.pinnedId, active.target)[state]++;

@@ -7,7 +7,7 @@ import {
   traceIdIn,
 } from "#core/model/index";
 
-export interface FailedAttempt {
+export interface LoggedFailure {
   readonly invocationId: InvocationId;
   readonly deploymentId: DeploymentId | undefined;
   /** Number of the attempt since the handover, from 1. */
@@ -29,7 +29,7 @@ interface Group {
   /** Failures that were only counted. */
   countedFailures: number;
   countedGivenUp: number;
-  last: FailedAttempt | undefined;
+  last: LoggedFailure | undefined;
 }
 
 /** Length of the period over which failures are summarised. */
@@ -60,10 +60,10 @@ export class FailureLog {
   }
 
   /** Logs a failure, or counts it. */
-  note(failure: FailedAttempt): void {
+  note(failure: LoggedFailure): void {
     const group = this.#groupOf(failure);
-    const isNews = !failure.isRepeated || typeof failure.next === "string";
-    if (isNews && group.lineCount < LINES_PER_PERIOD_MAX) {
+    const isNoteworthy = !failure.isRepeated || typeof failure.next === "string";
+    if (isNoteworthy && group.lineCount < LINES_PER_PERIOD_MAX) {
       group.lineCount++;
       this.#logger.warn(headline(failure), fieldsOf(failure));
       return;
@@ -81,7 +81,7 @@ export class FailureLog {
     this.#groups.clear();
   }
 
-  #groupOf({ deploymentId, cause }: FailedAttempt): Group {
+  #groupOf({ deploymentId, cause }: LoggedFailure): Group {
     const code = cause.documentedCode;
     const key = `${deploymentId ?? ""} ${code ?? ""}`;
     const known = this.#groups.get(key) ?? (this.#isFull ? this.#groups.get(OTHER) : undefined);
@@ -151,13 +151,13 @@ export class FailureLog {
   }
 }
 
-function headline({ next }: FailedAttempt): string {
+function headline({ next }: LoggedFailure): string {
   if (next === "pause") return "Attempt failed, and the invocation is paused: no retries are left";
   if (next === "kill") return "Attempt failed, and so does the invocation: no retries are left";
   return "Attempt failed, it is retried";
 }
 
-function fieldsOf(failure: FailedAttempt): LogFields {
+function fieldsOf(failure: LoggedFailure): LogFields {
   const { invocationId, deploymentId, attempt, cause, next, traceParent } = failure;
   return {
     invocationId,

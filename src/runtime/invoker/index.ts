@@ -8,17 +8,17 @@
 
 export { encodeReplay } from "./attempt-plan.ts";
 export type { AttemptTrace, AttemptTracer, BegunAttempt } from "./attempt-tracer.ts";
-export type { BuiltInAnswer, BuiltInCalls } from "./call-resolver.ts";
+export type { BuiltInCallResult, BuiltInCalls } from "./call-resolver.ts";
 export { WORK_STATES } from "./deployment-work.ts";
 export { DialIns } from "./dial-in/dial-ins.ts";
 export type { KnownNode, KnownNodes } from "./dial-in/known-nodes.ts";
 export { knownNodesMessage } from "./dial-in/known-nodes.ts";
-export type { Part, PartHead } from "./dial-in/part.ts";
+export type { DialInHead, DialInPart } from "./dial-in/part.ts";
 export {
   fromHeaders,
   partMessage,
   RECEIPT_HEADER,
-  RECEIVED,
+  RECEIVED_STATUS,
   REQUEST_BYTES_MAX,
   toHeaders,
 } from "./dial-in/part.ts";
@@ -27,7 +27,7 @@ export type {
   AttemptInput,
   AttemptToken,
   EagerState,
-  Handover,
+  InvocationHandover,
   Invoker,
   InvokerHost,
   InvokerStatus,
@@ -42,17 +42,17 @@ export type {
 export type { InvokerOptions } from "./invoker-options.ts";
 export type { InvokerLimits } from "./limits.ts";
 export { FRAMING_BYTES, INVOKER_LIMITS } from "./limits.ts";
-export type { InvokerStatistics, KnownAttempt, NodeInvoker } from "./node-invoker.ts";
+export type { InvokerStatistics, NodeInvoker, TrackedAttempt } from "./node-invoker.ts";
 export { readPermitRequest } from "./permit-request.ts";
-export type { Trial, TrialFacts, TrialFailure, Trials } from "./release-trial.ts";
+export type { Trial, TrialFailure, TrialInfo, Trials } from "./release-trial.ts";
 export type { IdentityHeaders, RequestIdentityOptions } from "./request-identity.ts";
 export { RequestIdentity } from "./request-identity.ts";
 export { parseRetryAfter } from "./retry-after.ts";
-export { Suspects } from "./suspects.ts";
+export { CrashSuspects } from "./suspects.ts";
 export { guardedLookup } from "./transport/address-guard.ts";
 export type { ConnectionMetrics } from "./transport/connection-metrics.ts";
 export { createTransport } from "./transport/create-transport.ts";
-export { deploymentPath, targetOf } from "./transport/deployment-target.ts";
+export { deploymentPath, deploymentTargetOf } from "./transport/deployment-target.ts";
 export { fetchOnce } from "./transport/fetch-once.ts";
 export { LambdaTransport } from "./transport/lambda/lambda-transport.ts";
 export {

@@ -17,12 +17,12 @@ import { findRetryAfter } from "./retry-after.ts";
  * Poll interval. A start is reported this long after the deployment responds, when its step is
  * running.
  */
-const LOOK_MS = 50;
+const POLL_INTERVAL_MS = 50;
 /**
  * Polls after which a start counts without a response. Lambda and some proxies respond only when
  * the handler has finished.
  */
-const SILENT_LOOKS_MAX = 100;
+const SILENT_POLLS_MAX = 100;
 /** An invocation that backs off at least this long frees its slots in its limits. */
 export const FREES_SLOTS_MS = 2_000;
 /** The longest time for which a delay in an error message can close a limit. */
@@ -51,7 +51,7 @@ export class InvocationLimits implements Deadline {
   #owedIndex: number | undefined;
   /** `#owedIndex` at the previous poll, if the deployment had responded by then. */
   #seenIndex: number | undefined;
-  #silentLooks = 0;
+  #silentPolls = 0;
   /** The rejections in the current series of failed attempts. */
   #rejections: { readonly sinceMs: number | undefined; count: number } | undefined;
   /** Time of the last grant, if a rate or budget counts it. */
@@ -97,7 +97,7 @@ export class InvocationLimits implements Deadline {
     if (!owesReport || (!isAnswer && (phase === "recording" || phase === "backing-off")))
       return isAnswer;
     this.#owedIndex = index;
-    if (this.heapIndex === NOT_SCHEDULED) this.#deadlines.schedule(this, LOOK_MS);
+    if (this.heapIndex === NOT_SCHEDULED) this.#deadlines.schedule(this, POLL_INTERVAL_MS);
     return isAnswer;
   }
 
@@ -107,10 +107,10 @@ export class InvocationLimits implements Deadline {
     const upTo = this.#seenIndex;
     const hasBegun =
       stream !== undefined &&
-      (stream.hasHead || stream.isReceived || ++this.#silentLooks >= SILENT_LOOKS_MAX);
+      (stream.hasHead || stream.isReceived || ++this.#silentPolls >= SILENT_POLLS_MAX);
     if (upTo === this.#owedIndex) this.#owedIndex = undefined;
     this.#seenIndex = hasBegun ? this.#owedIndex : undefined;
-    if (this.#owedIndex !== undefined) this.#deadlines.schedule(this, LOOK_MS);
+    if (this.#owedIndex !== undefined) this.#deadlines.schedule(this, POLL_INTERVAL_MS);
     if (upTo !== undefined) this.#active.report([{ kind: "started", upTo }]);
   }
 
@@ -119,7 +119,7 @@ export class InvocationLimits implements Deadline {
     this.#deadlines.cancel(this);
     this.#owedIndex = undefined;
     this.#seenIndex = undefined;
-    this.#silentLooks = 0;
+    this.#silentPolls = 0;
   }
 
   /**

@@ -17,7 +17,7 @@ import type {
 export type AttemptToken = number;
 
 /** An invocation that is handed over, to run until it suspends, ends or pauses. */
-export interface Handover {
+export interface InvocationHandover {
   readonly invocationId: InvocationId;
   readonly token: AttemptToken;
   readonly target: InvocationTarget;
@@ -133,7 +133,7 @@ export interface Invoker {
   /**
    * Accepts an invocation with a fresh retry budget, and replaces a handover with a lower token.
    */
-  invoke(host: InvokerHost, handover: Handover): void;
+  invoke(host: InvokerHost, handover: InvocationHandover): void;
   /** A notification was journaled at `entryIndex`: push it on the live stream, if there is one. */
   notify(
     invocationId: InvocationId,

@@ -4,7 +4,7 @@ import type { AttemptFailure, DeploymentId, InvocationId } from "#core/model/ind
 export type AttemptResult = "completed" | "suspended" | "failed";
 
 /** The action that follows a failed attempt. */
-export type AfterFailure = "retry" | "pause" | "kill";
+export type FailureAction = "retry" | "pause" | "kill";
 
 /** The protocol mode in which the invoker talks to a deployment. */
 export type AttemptMode = "bidi-stream" | "request-response";

@@ -1,7 +1,7 @@
 import type { Clock, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
-import type { Home } from "#runtime/calls/call-identity";
+import type { LocalBucketSource } from "#runtime/calls/call-identity";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { ResolvedDeployment, SchemaView } from "#runtime/schema/index";
 import type { AttemptTracer } from "./attempt-tracer.ts";
@@ -10,7 +10,7 @@ import type { InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerLimits } from "./limits.ts";
 import type { Trials } from "./release-trial.ts";
 import type { RequestIdentity } from "./request-identity.ts";
-import type { Suspects } from "./suspects.ts";
+import type { CrashSuspects } from "./suspects.ts";
 import type { Transport } from "./transport/transport.ts";
 
 export interface InvokerOptions {
@@ -39,7 +39,7 @@ export interface InvokerOptions {
   /**
    * Keeps handlers' calls in partitions that this node leads. If omitted, they go to any partition.
    */
-  readonly partitions?: Home;
+  readonly partitions?: LocalBucketSource;
   /**
    * True if the owner calls `reportApplied` for every report. The invoker then pauses reading for
    * slow partitions.
@@ -50,5 +50,5 @@ export interface InvokerOptions {
   /** Counts the outcomes on both sides of running gradual releases. */
   readonly trials?: Trials | undefined;
   /** Records which invocation's message was being read when the process crashed. Optional. */
-  readonly suspects?: Suspects | undefined;
+  readonly suspects?: CrashSuspects | undefined;
 }

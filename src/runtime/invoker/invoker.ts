@@ -15,27 +15,39 @@ import { AttemptStarter } from "./attempt-starter.ts";
 import type { AttemptStream, StreamEnvironment } from "./attempt-stream.ts";
 import { CallResolver } from "./call-resolver.ts";
 import { Deadlines } from "./deadlines.ts";
-import { Departures } from "./departures.ts";
+import { AbandonedAttempts } from "./departures.ts";
 import { DeploymentCalls } from "./deployment-call.ts";
 import { countWork } from "./deployment-work.ts";
 import { withRace } from "./earlier-races.ts";
 import { FailureLog } from "./failure-log.ts";
 import { failureNoteOf, InvocationLimits } from "./invocation-limits.ts";
-import type { AttemptToken, Handover, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
-import type { AfterFailure, AttemptResult, InvokerObserver } from "./invoker-observer.ts";
+import type {
+  AttemptToken,
+  InvocationHandover,
+  InvokerHost,
+  InvokerStatus,
+} from "./invoker-contract.ts";
+import type { AttemptResult, FailureAction, InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
-import { eventOf, exhaustedEvent, guiltOf, nextOf, refundEvent, resultOf } from "./last-events.ts";
+import {
+  attemptResultOf,
+  describeCrashes,
+  exhaustedEvent,
+  failureActionOf,
+  finalEventOf,
+  refundEvent,
+} from "./last-events.ts";
 import { LastReports } from "./last-reports.ts";
 import { holdLatePermit } from "./late-grants.ts";
-import { LimitRelief } from "./limit-relief.ts";
+import { LimitPreemption } from "./limit-relief.ts";
 import { INVOKER_LIMITS, type InvokerLimits } from "./limits.ts";
-import { Line } from "./line.ts";
+import { IntrusiveQueue } from "./line.ts";
 import { MemoryBudget } from "./memory-budget.ts";
-import type { InvokerStatistics, KnownAttempt, NodeInvoker } from "./node-invoker.ts";
+import type { InvokerStatistics, NodeInvoker, TrackedAttempt } from "./node-invoker.ts";
 import { Outages } from "./outages.ts";
-import { Quota } from "./quota.ts";
+import { SlotQuota } from "./quota.ts";
 import { RepeatedSuspensions } from "./repeated-suspensions.ts";
-import { SlotRelief } from "./slot-relief.ts";
+import { SlotPreemption } from "./slot-relief.ts";
 import { StoredQueues } from "./stored-queues.ts";
 import { windDown } from "./wind-down.ts";
 
@@ -43,7 +55,7 @@ import { windDown } from "./wind-down.ts";
 const BUSY_HANDLERS_MAX = 10_000;
 
 /** Interval between two checks of whether an invocation suspected of a crash can run alone. */
-const SUSPECT_LOOK_MS = 500;
+const SUSPECT_POLL_MS = 500;
 
 export function createInvoker(options: InvokerOptions): NodeInvoker {
   return new AttemptRunner(options);
@@ -51,7 +63,7 @@ export function createInvoker(options: InvokerOptions): NodeInvoker {
 
 /**
  * The node's invoker. It moves each `ActiveInvocation` through its phases: takes a slot from
- * `Quota`, starts the attempt, reports its events, and schedules the retry.
+ * `SlotQuota`, starts the attempt, reports its events, and schedules the retry.
  */
 class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   readonly stored: StoredQueues;
@@ -60,12 +72,12 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   readonly #observer: InvokerObserver;
   readonly #invocations = new ChurningMap<InvocationId, ActiveInvocation>();
   readonly #lastReports = new LastReports();
-  readonly #quota: Quota;
+  readonly #quota: SlotQuota;
   readonly #deadlines: Deadlines;
-  readonly #relief: SlotRelief;
-  readonly #limitRelief: LimitRelief;
+  readonly #preemption: SlotPreemption;
+  readonly #limitPreemption: LimitPreemption;
   readonly #starter: AttemptStarter;
-  readonly #departures = new Departures();
+  readonly #abandoned = new AbandonedAttempts();
   readonly #environment: StreamEnvironment;
   readonly #failures: FailureLog;
   readonly #repeated = new RepeatedSuspensions();
@@ -76,7 +88,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#limits = { ...INVOKER_LIMITS, ...options.limits };
     this.#observer = options.observer ?? {};
     const slotCount = this.#limits.concurrentAttemptsMax;
-    const quota = new Quota(slotCount, options.slotsMaxOf);
+    const quota = new SlotQuota(slotCount, options.slotsMaxOf);
     const deadlines = new Deadlines(options.clock, options.scheduler);
     this.#quota = quota;
     this.#deadlines = deadlines;
@@ -103,7 +115,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       builtIn: options.builtIn,
       ...(partitions === undefined ? {} : { partitions }),
     });
-    const silent = new Line<AttemptStream>();
+    const silent = new IntrusiveQueue<AttemptStream>();
     this.#environment = {
       clock,
       deadlines,
@@ -115,13 +127,13 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       onResponse: (id) => this.#outages.noteResponse(id),
       countsAppliedReports: options.countsAppliedReports ?? false,
     };
-    this.#relief = new SlotRelief({ quota, deadlines, silent, slotCount });
-    this.#limitRelief = new LimitRelief(deadlines, silent);
+    this.#preemption = new SlotPreemption({ quota, deadlines, silent, slotCount });
+    this.#limitPreemption = new LimitPreemption(deadlines, silent);
     this.#starter = new AttemptStarter({
       options,
       environment: this.#environment,
       calls: new DeploymentCalls(options.clusterName, options.identity),
-      relief: this.#relief,
+      preemption: this.#preemption,
       resolveCommand: (command, caller) => resolver.resolve(command, caller),
       ownerOf: (active) => ({
         onProgress: (stream, events, outcome) => this.#onProgress(active, stream, events, outcome),
@@ -136,7 +148,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     });
   }
 
-  invoke(host: InvokerHost, handover: Handover): void {
+  invoke(host: InvokerHost, handover: InvocationHandover): void {
     const { invocationId, token } = handover;
     const previous = this.#wake(invocationId);
     if (previous !== undefined) {
@@ -165,7 +177,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   reviewLimits(host: InvokerHost): void {
     for (const active of this.#invocations.values()) {
       if (active.host === host && active.holdsSlot && this.#isLimited(active))
-        this.#limitRelief.watch(active);
+        this.#limitPreemption.watch(active);
     }
   }
 
@@ -191,16 +203,16 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     const follow = () => {
       if (active.phase === "following") this.#makeReady(active);
     };
-    if (this.#departures.awaitFor(active, follow)) return;
+    if (this.#abandoned.awaitFor(active, follow)) return;
     const { memory, suspects } = this.#environment;
     if (suspects?.shouldWait(active.invocationId, memory.heldBytes) === true) {
-      this.#holdBack(active, SUSPECT_LOOK_MS);
+      this.#holdBack(active, SUSPECT_POLL_MS);
       return;
     }
     active.phase = "ready";
     if (this.#options.tracer !== undefined) active.readyAtMs = this.#options.clock.monotonicMs();
     this.#quota.acquire(active);
-    this.#relief.onAcquired();
+    this.#preemption.onAcquired();
   }
 
   /** Delays an invocation that suspends repeatedly without progress, or is suspected of a crash. */
@@ -279,7 +291,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       return;
     }
     this.#deactivate(active);
-    this.#keepInSight(active);
+    this.#keepUntilApplied(active);
     active.report([{ kind: "pause", cause: undefined, isAskedFor: true }]);
   }
 
@@ -323,7 +335,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     return (active ?? this.#outages.parked.copyOf(invocationId))?.status();
   }
 
-  attempts(partitionId?: number): Iterable<KnownAttempt> {
+  attempts(partitionId?: number): Iterable<TrackedAttempt> {
     const invocations = this.#invocations.values().concat(this.#lastReports.invocations());
     return this.#outages.listWithParked(invocations, partitionId);
   }
@@ -351,10 +363,10 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       (active) => active.partitionId === partitionId,
     );
     const ids = invocations.map(({ invocationId }) => invocationId);
-    return [...this.#departures.of(partitionId), ...ids].slice(0, BUSY_HANDLERS_MAX);
+    return [...this.#abandoned.of(partitionId), ...ids].slice(0, BUSY_HANDLERS_MAX);
   }
 
-  atWork(asksToSuspend: boolean): readonly KnownAttempt[] {
+  atWork(asksToSuspend: boolean): readonly TrackedAttempt[] {
     const invocations = this.#invocations.values().filter(({ phase, stream }) => {
       return phase !== "backing-off" && stream?.isAwaiting !== true;
     });
@@ -422,11 +434,15 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#observer.onSlotAcquired?.();
     const ends = this.#environment.suspects?.takeGuilty(active.invocationId);
     if (ends !== undefined) {
-      this.#report(active, [{ kind: "pause", cause: causeOf(undefined, guiltOf(ends)) }], "over");
+      this.#report(
+        active,
+        [{ kind: "pause", cause: causeOf(undefined, describeCrashes(ends)) }],
+        "over",
+      );
       return;
     }
     this.#observer.onAttemptStarted?.(active.host.partitionId);
-    if (this.#isLimited(active)) this.#limitRelief.watch(active);
+    if (this.#isLimited(active)) this.#limitPreemption.watch(active);
     this.#starter.start(active);
   }
 
@@ -448,7 +464,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     active.lastServer = stream.server;
     active.lastAwaitingOn = stream.awaitingOn;
     active.stream = undefined;
-    this.#departures.add(active, stream);
+    this.#abandoned.add(active, stream);
     this.#noteRepetition(active, stream, outcome);
     if (outcome.kind === "failed") {
       active.failuresSinceEntry = stream.hasProgress ? 1 : active.failuresSinceEntry + 1;
@@ -460,8 +476,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       this.#fail(active, events, { ...outcome, neverStarted: stream.neverStarted });
       return;
     }
-    events.push(eventOf(outcome, active.earlierRaces));
-    this.#observeEnd(active, resultOf(outcome), nextOf(outcome));
+    events.push(finalEventOf(outcome, active.earlierRaces));
+    this.#observeEnd(active, attemptResultOf(outcome), failureActionOf(outcome));
     this.#report(active, events, "over");
     this.#outages.noteAnswer(active);
   }
@@ -518,7 +534,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     if (phase === "over") {
       active.end();
       this.#forget(active);
-      this.#keepInSight(active);
+      this.#keepUntilApplied(active);
     } else {
       active.phase = phase;
     }
@@ -526,7 +542,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#releaseSlot(active);
   }
 
-  #keepInSight(active: ActiveInvocation): void {
+  #keepUntilApplied(active: ActiveInvocation): void {
     if (this.#environment.countsAppliedReports) this.#lastReports.add(active);
   }
 
@@ -541,7 +557,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     const { stream } = active;
     active.stream = undefined;
     stream?.abandon();
-    if (stream !== undefined) this.#departures.add(active, stream);
+    if (stream !== undefined) this.#abandoned.add(active, stream);
     active.pendingCalls = [];
     if (phase === "ready") this.#quota.abandon(active);
     if (holdsSlot) this.#releaseSlot(active);
@@ -580,7 +596,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     else active.pendingCalls.push(call);
   }
 
-  #observeEnd(active: ActiveInvocation, result: AttemptResult, next?: AfterFailure): void {
+  #observeEnd(active: ActiveInvocation, result: AttemptResult, next?: FailureAction): void {
     const cause = result === "failed" ? active.lastFailure : undefined;
     active.noteEnd(result, cause, next);
     if (this.#observer.onAttemptFinished === undefined) return;

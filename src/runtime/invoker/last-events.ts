@@ -3,9 +3,9 @@ import type { AttemptEvent, AttemptFailure, Future } from "#core/model/index";
 import type { RetryPolicy } from "#runtime/schema/index";
 import type { AttemptOutcome } from "./attempt/attempt.ts";
 import { withoutAwaited } from "./earlier-races.ts";
-import type { AfterFailure, AttemptResult } from "./invoker-observer.ts";
+import type { AttemptResult, FailureAction } from "./invoker-observer.ts";
 
-export function guiltOf(ends: number): string {
+export function describeCrashes(ends: number): string {
   return (
     `the server ended ${ends} times while it read a message of this invocation; ` +
     "resume it once the handler sends less, or the server has more memory"
@@ -32,7 +32,7 @@ export function refundEvent(cause: AttemptFailure): AttemptEvent {
 
 type FinalOutcome = Exclude<AttemptOutcome, { readonly kind: "failed" }>;
 
-export function eventOf(outcome: FinalOutcome, races: Future | undefined): AttemptEvent {
+export function finalEventOf(outcome: FinalOutcome, races: Future | undefined): AttemptEvent {
   switch (outcome.kind) {
     case "suspended": {
       const { future, recordEvent } = outcome;
@@ -48,13 +48,13 @@ export function eventOf(outcome: FinalOutcome, races: Future | undefined): Attem
   }
 }
 
-export function resultOf(outcome: FinalOutcome): AttemptResult {
+export function attemptResultOf(outcome: FinalOutcome): AttemptResult {
   if (outcome.kind === "ended") return "completed";
   return outcome.kind === "suspended" ? "suspended" : "failed";
 }
 
 /** Returns undefined unless the attempt has failed. */
-export function nextOf({ kind }: FinalOutcome): AfterFailure | undefined {
+export function failureActionOf({ kind }: FinalOutcome): FailureAction | undefined {
   if (kind === "paused") return "pause";
   return kind === "failed-for-good" ? "kill" : undefined;
 }

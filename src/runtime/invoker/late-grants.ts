@@ -45,10 +45,10 @@ export function holdLatePermit(active: ActiveInvocation, timing: Timing): void {
  */
 async function confirmLead(active: ActiveInvocation, { clock, scheduler }: Timing): Promise<void> {
   for (let late = 0; late < LATE_ANSWERS_MAX && active.phase !== "over"; ) {
-    const askedAtMs = clock.monotonicMs();
+    const requestedAtMs = clock.monotonicMs();
     try {
       await active.host.confirm?.();
-      if (clock.monotonicMs() - askedAtMs < FRESH_MS) return;
+      if (clock.monotonicMs() - requestedAtMs < FRESH_MS) return;
       late++;
     } catch {
       await new Promise<void>((resolve) => scheduler.after(RETRY_MS, resolve));

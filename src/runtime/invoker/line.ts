@@ -1,12 +1,12 @@
-/** An item that is in at most one `Line` at a time. Only `Line` writes these fields. */
-export interface InLine<T extends InLine<T>> {
-  line: Line<T> | undefined;
+/** An item that is in at most one `IntrusiveQueue` at a time. Only `IntrusiveQueue` writes these fields. */
+export interface IntrusiveQueueItem<T extends IntrusiveQueueItem<T>> {
+  line: IntrusiveQueue<T> | undefined;
   before: T | undefined;
   behind: T | undefined;
 }
 
 /** An intrusive doubly linked queue, from which any item can be removed in constant time. */
-export class Line<T extends InLine<T>> {
+export class IntrusiveQueue<T extends IntrusiveQueueItem<T>> {
   #first: T | undefined;
   #last: T | undefined;
   #count = 0;

@@ -34,7 +34,7 @@ export interface NodeInvoker extends Invoker {
    * @param asksToSuspend also asks their handlers to suspend, which they do if they only wait. A
    *   handler in a step is not asked, since it could then no longer be notified of a timeout.
    */
-  atWork(asksToSuspend: boolean): readonly KnownAttempt[];
+  atWork(asksToSuspend: boolean): readonly TrackedAttempt[];
   /** Called when a partition has new rules, which may limit running attempts. */
   reviewLimits(host: InvokerHost): void;
   /** Returns the monotonic time at which the next retry or timeout is due. */
@@ -47,7 +47,7 @@ export interface NodeInvoker extends Invoker {
    * Returns all invocations, or those of one partition, including those whose last report is not
    * applied yet. There may be very many, so the caller iterates in batches, and only once.
    */
-  attempts(partitionId?: number): Iterable<KnownAttempt>;
+  attempts(partitionId?: number): Iterable<TrackedAttempt>;
   /**
    * Drops the failure details of destroyed scopes, and lets their invocations end without backoff.
    */
@@ -63,7 +63,7 @@ export interface NodeInvoker extends Invoker {
   close(): void;
 }
 
-export interface KnownAttempt {
+export interface TrackedAttempt {
   readonly invocationId: InvocationId;
   readonly partitionId: number;
   status(): InvokerStatus;

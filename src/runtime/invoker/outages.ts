@@ -6,15 +6,15 @@ import type { Deadlines } from "./deadlines.ts";
 import { latestDeploymentOf } from "./deployment-work.ts";
 import { FREES_SLOTS_MS } from "./invocation-limits.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
-import { Line } from "./line.ts";
-import type { KnownAttempt } from "./node-invoker.ts";
-import { ParkedInvocations, type Retries } from "./parked-invocations.ts";
-import type { Waiting } from "./quota.ts";
+import { IntrusiveQueue } from "./line.ts";
+import type { TrackedAttempt } from "./node-invoker.ts";
+import { ParkedInvocations, type RetryState } from "./parked-invocations.ts";
+import type { SlotWaiter } from "./quota.ts";
 import { decideRetry } from "./retry-policy.ts";
-import type { Destination } from "./stored-queues.ts";
+import type { InvocationDestination } from "./stored-queues.ts";
 
 /** Below this many waiting invocations, each sends its own retries, which costs little. */
-const MANY = 100;
+const LARGE_OUTAGE_MIN = 100;
 /** Time for which one failure also counts for the retries of other invocations. */
 const SHARED_MS = 2_000;
 /** Each service still sends one retry per this interval, to probe whether it is back. */
@@ -27,8 +27,8 @@ const GATEWAY_GAP_MS = 120_000;
 const STARTED_MAX = 128;
 
 interface Outage {
-  /** The invocations that back off and are not parked. None of them is queued in `Quota`. */
-  readonly waiting: Line<Waiting>;
+  /** The invocations that back off and are not parked. None of them is queued in `SlotQuota`. */
+  readonly waiting: IntrusiveQueue<SlotWaiter>;
   /** Monotonic time at which an attempt last found the deployment down. */
   failedAtMs: number;
   /** Start time of the latest attempt that is known to have reached the deployment. */
@@ -41,7 +41,7 @@ interface Outage {
   startedCount: number;
 }
 
-export interface OutageParts {
+export interface OutagesOptions {
   readonly options: InvokerOptions;
   readonly deadlines: Deadlines;
   readonly driver: ActiveInvocationDriver;
@@ -60,13 +60,13 @@ export interface OutageParts {
  */
 export class Outages {
   readonly parked: ParkedInvocations;
-  readonly #parts: OutageParts;
+  readonly #parts: OutagesOptions;
   readonly #outages = new Map<DeploymentId | undefined, Outage>();
   readonly #started = new Map<ActiveInvocation, Outage>();
   /** Monotonic times of the first and last gateway error since each deployment's last response. */
   readonly #gatewayErrors = new Map<DeploymentId | undefined, [firstMs: number, lastMs: number]>();
 
-  constructor(parts: OutageParts) {
+  constructor(parts: OutagesOptions) {
     this.#parts = parts;
     this.parked = new ParkedInvocations({
       driver: parts.driver,
@@ -85,7 +85,7 @@ export class Outages {
   add(active: ActiveInvocation, failedAtMs: number): void {
     const known = this.#outages.get(active.lastDeploymentId);
     const outage = known ?? {
-      waiting: new Line<Waiting>(),
+      waiting: new IntrusiveQueue<SlotWaiter>(),
       failedAtMs,
       reachedAtMs: Number.NEGATIVE_INFINITY,
       probe: undefined,
@@ -99,7 +99,7 @@ export class Outages {
     const service = outage.services.get(active.service) ?? { failedAtMs, probedAtMs: 0 };
     service.failedAtMs = Math.max(service.failedAtMs, failedAtMs);
     outage.services.set(active.service, service);
-    outage.isLarge ||= outage.waiting.count >= Math.min(MANY, this.#parts.unparkedMax);
+    outage.isLarge ||= outage.waiting.count >= Math.min(LARGE_OUTAGE_MIN, this.#parts.unparkedMax);
   }
 
   /** Parks an invocation that backs off, if enough others wait for its deployment. */
@@ -118,7 +118,7 @@ export class Outages {
   }
 
   /** Counts the parked invocations that have the same service and deployment. */
-  parkedFor({ target: { service, handler }, pinnedId }: Destination): number {
+  parkedFor({ target: { service, handler }, pinnedId }: InvocationDestination): number {
     if (this.parked.size === 0) return 0;
     const schema = this.#parts.options.schema();
     // In a gradual release, an unpinned invocation may go to the healthy side.
@@ -136,7 +136,7 @@ export class Outages {
   }
 
   /** Lists the given invocations and the currently parked ones, of one partition or of all. */
-  listWithParked(invocations: ActiveInvocation[], partitionId?: number): Iterable<KnownAttempt> {
+  listWithParked(invocations: ActiveInvocation[], partitionId?: number): Iterable<TrackedAttempt> {
     const selects = (each: { readonly partitionId: number }) =>
       partitionId === undefined || each.partitionId === partitionId;
     return this.#list(invocations.filter(selects), this.parked.idsOf(selects));
@@ -145,7 +145,7 @@ export class Outages {
   *#list(
     invocations: ActiveInvocation[],
     parkedIds: Iterable<InvocationId>,
-  ): Iterable<KnownAttempt> {
+  ): Iterable<TrackedAttempt> {
     yield* invocations;
     for (const id of parkedIds) {
       const attempt = this.#parts.invocations.get(id) ?? this.parked.copyOf(id);
@@ -192,7 +192,7 @@ export class Outages {
    * allows is always sent, so no invocation is paused or killed for the failure of another.
    * @returns the delay of the next retry, or undefined if this retry must be sent
    */
-  #shareFailure(active: Retries): number | undefined {
+  #shareFailure(active: RetryState): number | undefined {
     const { clock, random, schema, observer } = this.#parts.options;
     const outage = this.#outages.get(active.lastDeploymentId);
     const service = outage?.services.get(active.service);

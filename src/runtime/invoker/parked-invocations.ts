@@ -8,11 +8,11 @@ import type {
 } from "#core/model/index";
 import type { RetryPolicy } from "#runtime/schema/index";
 import { ActiveInvocation, type ActiveInvocationDriver } from "./active-invocation.ts";
-import { Backlog } from "./backlog.ts";
+import { RetryBacklog } from "./backlog.ts";
 import type { Deadlines } from "./deadlines.ts";
 import { InvocationLimits } from "./invocation-limits.ts";
 import type { InvokerHost } from "./invoker-contract.ts";
-import { INTEGER, NUMBER, ParkedRows, type Row } from "./parked-rows.ts";
+import { FLOAT_COLUMNS, INTEGER_COLUMNS, type ParkedRow, ParkedRows } from "./parked-rows.ts";
 
 /** Maximum of cached `Kind`s per backlog. Beyond it, the cache is cleared. */
 const KINDS_MAX = 1_024;
@@ -24,7 +24,7 @@ type Counts = Pick<
 >;
 
 /** The state that decides an invocation's retries, whether it is parked or not. */
-export type Retries = Counts &
+export type RetryState = Counts &
   Pick<
     ActiveInvocation,
     | "partitionId"
@@ -51,7 +51,7 @@ interface Kind {
 /**
  * The object value of a row. Invocations of one `Kind` without key and scope share one instance.
  */
-interface Particulars {
+interface RowValue {
   readonly kind: Kind;
   readonly key: string | undefined;
   readonly scope: string | undefined;
@@ -59,11 +59,11 @@ interface Particulars {
 }
 
 interface Service {
-  readonly backlog: Backlog;
-  readonly kinds: Map<string, Particulars>;
+  readonly backlog: RetryBacklog;
+  readonly kinds: Map<string, RowValue>;
 }
 
-export interface ParkingParts {
+export interface ParkedInvocationsOptions {
   readonly driver: ActiveInvocationDriver;
   readonly clock: Clock;
   readonly deadlines: Deadlines;
@@ -71,7 +71,7 @@ export interface ParkingParts {
    * Counts a due retry as failed without sending it, and returns the delay until the next. Returns
    * undefined if the retry must really be sent.
    */
-  shareFailure(retries: Retries): number | undefined;
+  shareFailure(retries: RetryState): number | undefined;
   /** Called when an invocation has left the table. It is backing off, but has no deadline yet. */
   onUnparked(active: ActiveInvocation): void;
   /** Starts the retry of an invocation that has just left the table. */
@@ -84,11 +84,11 @@ export interface ParkingParts {
  * `ActiveInvocation` before any operation on it.
  */
 export class ParkedInvocations {
-  readonly #parts: ParkingParts;
-  readonly #rows = new ParkedRows<Particulars>();
+  readonly #parts: ParkedInvocationsOptions;
+  readonly #rows = new ParkedRows<RowValue>();
   readonly #deployments = new Map<DeploymentId | undefined, Map<string, Service>>();
 
-  constructor(parts: ParkingParts) {
+  constructor(parts: ParkedInvocationsOptions) {
     this.#parts = parts;
   }
 
@@ -118,11 +118,11 @@ export class ParkedInvocations {
   /** Stores a row for an invocation whose retry is due after this delay. */
   park(active: ActiveInvocation, delayMs: number): void {
     const { backlog, kinds } = this.#serviceOf(active);
-    const particulars = particularsOf(active, kinds);
-    const row = this.#rows.add(backlog.listAfter(delayMs), active.invocationId, particulars);
+    const value = rowValueOf(active, kinds);
+    const row = this.#rows.add(backlog.listAfter(delayMs), active.invocationId, value);
     backlog.count++;
-    this.#rows.setNumber(row, NUMBER.token, active.token);
-    this.#rows.setNumber(row, NUMBER.failingSinceMs, active.failingSinceMs ?? 0);
+    this.#rows.setNumber(row, FLOAT_COLUMNS.token, active.token);
+    this.#rows.setNumber(row, FLOAT_COLUMNS.failingSinceMs, active.failingSinceMs ?? 0);
     this.#writeCounts(row, active);
   }
 
@@ -143,7 +143,7 @@ export class ParkedInvocations {
     services?.delete(name);
     services?.set(name, service);
     const { firstDue } = service.backlog;
-    const row = firstDue ?? (service.backlog.firstEarly as Row);
+    const row = firstDue ?? (service.backlog.firstEarly as ParkedRow);
     return { active: this.#unpark(row), isDue: firstDue !== undefined };
   }
 
@@ -165,7 +165,7 @@ export class ParkedInvocations {
     const services = this.#deployments.get(lastDeploymentId) ?? new Map<string, Service>();
     const known = services.get(name);
     if (known !== undefined) return known;
-    const backlog = new Backlog({
+    const backlog = new RetryBacklog({
       rows: this.#rows,
       clock: this.#parts.clock,
       deadlines: this.#parts.deadlines,
@@ -181,14 +181,14 @@ export class ParkedInvocations {
     return service;
   }
 
-  #shareFailure(row: Row): number | undefined {
+  #shareFailure(row: ParkedRow): number | undefined {
     const retries = this.#retriesAt(row);
     const delayMs = this.#parts.shareFailure(retries);
     if (delayMs !== undefined) this.#writeCounts(row, retries);
     return delayMs;
   }
 
-  #unpark(row: Row, id = this.#rows.idOf(row)): ActiveInvocation {
+  #unpark(row: ParkedRow, id = this.#rows.idOf(row)): ActiveInvocation {
     const active = this.#activeAt(row, id);
     const { backlog } = this.#serviceOf(active);
     this.#rows.remove(row);
@@ -202,9 +202,9 @@ export class ParkedInvocations {
     return active;
   }
 
-  #activeAt(row: Row, invocationId: InvocationId): ActiveInvocation {
+  #activeAt(row: ParkedRow, invocationId: InvocationId): ActiveInvocation {
     const { kind, key, scope, ownerScope } = this.#rows.valueAt(row);
-    const token = this.#rows.number(row, NUMBER.token);
+    const token = this.#rows.number(row, FLOAT_COLUMNS.token);
     const handover = { invocationId, token, target: { ...kind.target, key, scope } };
     const active = new ActiveInvocation(this.#parts.driver, kind.host, handover);
     const { partitionId: _, service: __, ...retries } = this.#retriesAt(row);
@@ -213,14 +213,14 @@ export class ParkedInvocations {
     if (ownerScope !== scope) active.owner = { scope: ownerScope };
     active.phase = "backing-off";
     active.isFailing = true;
-    active.failingSinceMs = this.#rows.number(row, NUMBER.failingSinceMs);
+    active.failingSinceMs = this.#rows.number(row, FLOAT_COLUMNS.failingSinceMs);
     if (kind.isLimited) active.limits = new InvocationLimits(active, this.#parts.deadlines);
     active.lastServer = kind.lastServer;
     active.lastFailure = kind.lastFailure;
     return active;
   }
 
-  #retriesAt(row: Row): Retries {
+  #retriesAt(row: ParkedRow): RetryState {
     const rows = this.#rows;
     const { kind } = rows.valueAt(row);
     const { host, lastDeploymentId, retryPolicy, schemaVersion, keepsLimitSlots } = kind;
@@ -231,25 +231,25 @@ export class ParkedInvocations {
       retryPolicy,
       schemaVersion,
       keepsLimitSlots,
-      attemptCount: rows.integer(row, INTEGER.attemptCount),
-      budgetUsed: rows.integer(row, INTEGER.budgetUsed),
-      failuresSinceEntry: rows.integer(row, INTEGER.failuresSinceEntry),
-      lastStartAtMs: rows.number(row, NUMBER.lastStartAtMs),
-      nextRetryAtMs: rows.number(row, NUMBER.nextRetryAtMs),
+      attemptCount: rows.integer(row, INTEGER_COLUMNS.attemptCount),
+      budgetUsed: rows.integer(row, INTEGER_COLUMNS.budgetUsed),
+      failuresSinceEntry: rows.integer(row, INTEGER_COLUMNS.failuresSinceEntry),
+      lastStartAtMs: rows.number(row, FLOAT_COLUMNS.lastStartAtMs),
+      nextRetryAtMs: rows.number(row, FLOAT_COLUMNS.nextRetryAtMs),
     };
   }
 
-  #writeCounts(row: Row, counts: Counts): void {
+  #writeCounts(row: ParkedRow, counts: Counts): void {
     const rows = this.#rows;
-    rows.setInteger(row, INTEGER.attemptCount, counts.attemptCount);
-    rows.setInteger(row, INTEGER.budgetUsed, counts.budgetUsed);
-    rows.setInteger(row, INTEGER.failuresSinceEntry, counts.failuresSinceEntry);
-    rows.setNumber(row, NUMBER.lastStartAtMs, counts.lastStartAtMs ?? 0);
-    rows.setNumber(row, NUMBER.nextRetryAtMs, counts.nextRetryAtMs ?? 0);
+    rows.setInteger(row, INTEGER_COLUMNS.attemptCount, counts.attemptCount);
+    rows.setInteger(row, INTEGER_COLUMNS.budgetUsed, counts.budgetUsed);
+    rows.setInteger(row, INTEGER_COLUMNS.failuresSinceEntry, counts.failuresSinceEntry);
+    rows.setNumber(row, FLOAT_COLUMNS.lastStartAtMs, counts.lastStartAtMs ?? 0);
+    rows.setNumber(row, FLOAT_COLUMNS.nextRetryAtMs, counts.nextRetryAtMs ?? 0);
   }
 }
 
-function particularsOf(active: ActiveInvocation, kinds: Map<string, Particulars>): Particulars {
+function rowValueOf(active: ActiveInvocation, kinds: Map<string, RowValue>): RowValue {
   const { target, host, lastDeploymentId, lastServer, lastFailure, retryPolicy } = active;
   const { schemaVersion, keepsLimitSlots } = active;
   const isLimited = active.limits !== undefined;

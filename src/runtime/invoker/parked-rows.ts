@@ -6,19 +6,24 @@ import {
 } from "#core/model/index";
 
 /** The index of a row in `ParkedRows`. */
-export type Row = number;
+export type ParkedRow = number;
 const NONE = -1;
 
 const ID_WORDS = INVOCATION_ID_BYTES / 4;
 /** Columns of a row's 32-bit integers, which follow the words of its id. */
-export const INTEGER = { attemptCount: 6, budgetUsed: 7, failuresSinceEntry: 8 } as const;
+export const INTEGER_COLUMNS = { attemptCount: 6, budgetUsed: 7, failuresSinceEntry: 8 } as const;
 const BEFORE = 9;
 const BEHIND = 10;
 /** The next row with the same hash, or the next free one. */
 const CHAIN = 11;
 const INTEGER_COUNT = 12;
 /** Columns of a row's values that do not fit into 32 bits. */
-export const NUMBER = { token: 0, failingSinceMs: 1, lastStartAtMs: 2, nextRetryAtMs: 3 } as const;
+export const FLOAT_COLUMNS = {
+  token: 0,
+  failingSinceMs: 1,
+  lastStartAtMs: 2,
+  nextRetryAtMs: 3,
+} as const;
 const NUMBER_COUNT = 4;
 
 const PAGE_BITS = 12;
@@ -55,7 +60,7 @@ export class ParkedRows<Value> {
   }
 
   /** Adds an invocation that is not in the table to the end of a list. */
-  add(list: Row, id: InvocationId, value: Value): Row {
+  add(list: ParkedRow, id: InvocationId, value: Value): ParkedRow {
     if (this.#size >= this.#chains.length) this.#rehash();
     const row = this.addList();
     writeInvocationId(id, idBytes, 0);
@@ -68,10 +73,10 @@ export class ParkedRows<Value> {
     return row;
   }
 
-  find(id: InvocationId): Row | undefined {
+  find(id: InvocationId): ParkedRow | undefined {
     if (this.#size === 0) return undefined;
     writeInvocationId(id, idBytes, 0);
-    for (let row = this.#chains[this.#hash()] as Row; row !== NONE; ) {
+    for (let row = this.#chains[this.#hash()] as ParkedRow; row !== NONE; ) {
       if (idWords.every((word, at) => word === this.integer(row, at))) return row;
       row = this.integer(row, CHAIN);
     }
@@ -79,7 +84,7 @@ export class ParkedRows<Value> {
   }
 
   /** Removes an invocation, or a list that is empty. */
-  remove(row: Row): void {
+  remove(row: ParkedRow): void {
     this.#unlink(row);
     const { values } = this.#pageOf(row);
     if (values[row & IN_PAGE] !== undefined) {
@@ -112,33 +117,33 @@ export class ParkedRows<Value> {
     return idsIn(new Uint8Array(words.buffer));
   }
 
-  idOf(row: Row): InvocationId {
+  idOf(row: ParkedRow): InvocationId {
     this.#readId(row);
     return invocationIdFromBytes(idBytes);
   }
 
-  valueAt(row: Row): Value {
+  valueAt(row: ParkedRow): Value {
     return this.#pageOf(row).values[row & IN_PAGE] as Value;
   }
 
-  integer(row: Row, at: number): number {
+  integer(row: ParkedRow, at: number): number {
     return this.#pageOf(row).integers[(row & IN_PAGE) * INTEGER_COUNT + at] as number;
   }
 
-  setInteger(row: Row, at: number, value: number): void {
+  setInteger(row: ParkedRow, at: number, value: number): void {
     this.#pageOf(row).integers[(row & IN_PAGE) * INTEGER_COUNT + at] = value;
   }
 
-  number(row: Row, at: number): number {
+  number(row: ParkedRow, at: number): number {
     return this.#pageOf(row).numbers[(row & IN_PAGE) * NUMBER_COUNT + at] as number;
   }
 
-  setNumber(row: Row, at: number, value: number): void {
+  setNumber(row: ParkedRow, at: number, value: number): void {
     this.#pageOf(row).numbers[(row & IN_PAGE) * NUMBER_COUNT + at] = value;
   }
 
   /** Makes an empty list. */
-  addList(): Row {
+  addList(): ParkedRow {
     if (this.#free === NONE) this.#addPage();
     const row = this.#free;
     this.#free = this.integer(row, CHAIN);
@@ -147,20 +152,20 @@ export class ParkedRows<Value> {
     return row;
   }
 
-  firstOf(list: Row): Row | undefined {
+  firstOf(list: ParkedRow): ParkedRow | undefined {
     const row = this.integer(list, BEHIND);
     return row === list ? undefined : row;
   }
 
   /** Moves a row to the end of a list. */
-  move(row: Row, list: Row): void {
+  move(row: ParkedRow, list: ParkedRow): void {
     this.#unlink(row);
     this.#link(this.integer(list, BEFORE), row);
     this.#link(row, list);
   }
 
   /** Moves all rows of one list to the end of another. */
-  moveAll(from: Row, to: Row): void {
+  moveAll(from: ParkedRow, to: ParkedRow): void {
     const first = this.firstOf(from);
     if (first === undefined) return;
     this.#link(this.integer(to, BEFORE), first);
@@ -168,16 +173,16 @@ export class ParkedRows<Value> {
     this.#link(from, from);
   }
 
-  #link(before: Row, behind: Row): void {
+  #link(before: ParkedRow, behind: ParkedRow): void {
     this.setInteger(before, BEHIND, behind);
     this.setInteger(behind, BEFORE, before);
   }
 
-  #unlink(row: Row): void {
+  #unlink(row: ParkedRow): void {
     this.#link(this.integer(row, BEFORE), this.integer(row, BEHIND));
   }
 
-  #pageOf(row: Row): Page<Value> {
+  #pageOf(row: ParkedRow): Page<Value> {
     return this.#pages[row >>> PAGE_BITS] as Page<Value>;
   }
 
@@ -194,14 +199,14 @@ export class ParkedRows<Value> {
     }
   }
 
-  #forEach(visit: (row: Row, value: Value) => void): void {
+  #forEach(visit: (row: ParkedRow, value: Value) => void): void {
     for (let row = 0; row < this.#pages.length * PAGE_ROWS; row++) {
       const value = this.#pageOf(row).values[row & IN_PAGE];
       if (value !== undefined) visit(row, value);
     }
   }
 
-  #readId(row: Row): void {
+  #readId(row: ParkedRow): void {
     for (let at = 0; at < ID_WORDS; at++) idWords[at] = this.integer(row, at);
   }
 
@@ -215,17 +220,17 @@ export class ParkedRows<Value> {
     return hash & (this.#chains.length - 1);
   }
 
-  #chain(row: Row): void {
+  #chain(row: ParkedRow): void {
     this.#readId(row);
     const hash = this.#hash();
-    this.setInteger(row, CHAIN, this.#chains[hash] as Row);
+    this.setInteger(row, CHAIN, this.#chains[hash] as ParkedRow);
     this.#chains[hash] = row;
   }
 
-  #unchain(row: Row): void {
+  #unchain(row: ParkedRow): void {
     this.#readId(row);
     const hash = this.#hash();
-    let before = this.#chains[hash] as Row;
+    let before = this.#chains[hash] as ParkedRow;
     if (before === row) {
       this.#chains[hash] = this.integer(row, CHAIN);
       return;

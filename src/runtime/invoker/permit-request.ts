@@ -24,14 +24,14 @@ const ACQUIRE_EXAMPLE =
 const RELEASE_EXAMPLE = '{"permit": "...", "used": {"tokens": 1200}}';
 const decoder = new TextDecoder();
 
-export interface ReadPermitRequest {
+export interface ParsedPermitRequest {
   /** A malformed request has the kind `invalid`. Its problem quotes nothing from the request. */
   readonly request: PermitRequest;
   /** The problem of a request whose response no handler awaits, to be reported to operators. */
   readonly unheard?: string;
 }
 
-export function readPermitRequest(call: CallRequest, mode: PermitMode): ReadPermitRequest {
+export function readPermitRequest(call: CallRequest, mode: PermitMode): ParsedPermitRequest {
   const { handler, parameter } = call;
   if (handler !== "acquire" && handler !== "release") {
     const problem = `${LIMITS_SERVICE} has only the handlers acquire and release`;
@@ -79,13 +79,13 @@ function readAcquire(members: Members | undefined): PermitRequest | string {
   if (nameProblem !== undefined) return `the first part of "limit" is wrong: ${nameProblem}`;
   const units = readUnits("cost", cost);
   if (typeof units === "string") return units;
-  const asked =
+  const requested =
     (priority ?? undefined) === undefined ? undefined : parsePriority(JSON.stringify(priority));
-  if (asked?.ok === false) return `"priority" is wrong: ${asked.problem}`;
+  if (requested?.ok === false) return `"priority" is wrong: ${requested.problem}`;
   const maxWaitMs = readMaxWait(maxWait);
   if (typeof maxWaitMs === "string") return maxWaitMs;
   const path = components.map(asLimitComponent).join("/");
-  return { kind: "acquire", limit: path, cost: units, priority: asked?.value, maxWaitMs };
+  return { kind: "acquire", limit: path, cost: units, priority: requested?.value, maxWaitMs };
 }
 
 function readMaxWait(value: unknown): number | string | undefined {

@@ -1,7 +1,7 @@
-import { type InLine, Line } from "./line.ts";
+import { IntrusiveQueue, type IntrusiveQueueItem } from "./line.ts";
 
 /** An invocation that waits for a slot. */
-export interface Waiting extends InLine<Waiting> {
+export interface SlotWaiter extends IntrusiveQueueItem<SlotWaiter> {
   readonly service: string;
   readonly partitionId: number;
   /** Called when the slot is granted. The callee must eventually call `release`, exactly once. */
@@ -22,8 +22,8 @@ interface Share {
   /** True while the service is in `#turns`. */
   hasTurn: boolean;
   /** One queue per partition with waiting invocations, in round-robin order. */
-  readonly lines: Line<Waiting>[];
-  readonly byPartition: Map<number, Line<Waiting>>;
+  readonly lines: IntrusiveQueue<SlotWaiter>[];
+  readonly byPartition: Map<number, IntrusiveQueue<SlotWaiter>>;
 }
 
 /**
@@ -32,7 +32,7 @@ interface Share {
  * When slots run out, invocations queue. Services are served round-robin, and so are partitions
  * within a service, so a long queue starves no other. `StoredQueues` bounds the queues.
  */
-export class Quota {
+export class SlotQuota {
   readonly #slotCount: number;
   readonly #slotsMaxOf: (service: string) => number | undefined;
   /** Grows with the names of services that ever ran here, which the registry bounds. */
@@ -73,10 +73,10 @@ export class Quota {
   }
 
   /** Starts `waiting` immediately if a slot is available to it, and otherwise queues it. */
-  acquire(waiting: Waiting): void {
+  acquire(waiting: SlotWaiter): void {
     const share = this.#shareOf(waiting.service);
     if (this.#waitingCount > 0 || this.#isHandingOut || !this.#mayStart(share)) {
-      this.#joinLine(share, waiting);
+      this.#enqueue(share, waiting);
       this.#handOut();
       return;
     }
@@ -94,7 +94,7 @@ export class Quota {
   }
 
   /** Cancels a queued request for a slot. */
-  abandon(waiting: Waiting): void {
+  abandon(waiting: SlotWaiter): void {
     if (waiting.line === undefined) return;
     waiting.line.remove(waiting);
     this.#shareOf(waiting.service).waitingCount--;
@@ -127,17 +127,17 @@ export class Quota {
     return this.#shares.size === 1 || share.usedCount < FREE_SLOT_MULTIPLE * free;
   }
 
-  #start(share: Share, waiting: Waiting): void {
+  #start(share: Share, waiting: SlotWaiter): void {
     share.usedCount++;
     this.#usedCount++;
     waiting.start();
   }
 
-  #joinLine(share: Share, waiting: Waiting): void {
+  #enqueue(share: Share, waiting: SlotWaiter): void {
     const { partitionId } = waiting;
     let line = share.byPartition.get(partitionId);
     if (line === undefined) {
-      line = new Line();
+      line = new IntrusiveQueue();
       share.byPartition.set(partitionId, line);
     }
     if (line.count === 0 && !share.lines.includes(line)) share.lines.push(line);
@@ -180,7 +180,7 @@ export class Quota {
 }
 
 /** Dequeues a service's next invocation, round-robin over its partitions. */
-function nextOf(share: Share): Waiting | undefined {
+function nextOf(share: Share): SlotWaiter | undefined {
   for (let line = share.lines.shift(); line !== undefined; line = share.lines.shift()) {
     const waiting = line.first;
     // All invocations in this queue were removed.

@@ -16,9 +16,14 @@ import {
 } from "#core/model/index";
 import type { SchemaView } from "#runtime/schema/index";
 import { type Release, releaseNameOf } from "#runtime/schema/release";
-import { type Placement, placeOf, placeOn, type Split } from "#runtime/schema/split";
+import {
+  drawSide,
+  inheritSide,
+  type ReleaseSplit,
+  type SideAssignment,
+} from "#runtime/schema/split";
 import type { AttemptInput } from "./invoker-contract.ts";
-import type { AfterFailure, AttemptResult } from "./invoker-observer.ts";
+import type { AttemptResult, FailureAction } from "./invoker-observer.ts";
 
 /**
  * A node learns of a gradual release within this time, unless it is disconnected and leads no
@@ -26,7 +31,7 @@ import type { AfterFailure, AttemptResult } from "./invoker-observer.ts";
  */
 const REGISTRY_LAG_MS = 60_000;
 
-export interface TrialFacts extends Placement {
+export interface TrialInfo extends SideAssignment {
   readonly release: Release;
   /** The name of service and handler, such as `Cart/add`. */
   readonly handler: string;
@@ -45,7 +50,7 @@ export interface TrialFacts extends Placement {
 }
 
 export interface TrialFailure {
-  readonly next: AfterFailure;
+  readonly next: FailureAction;
   /** Start time of the first of the consecutive failed attempts. */
   readonly sinceMs: number;
 }
@@ -63,7 +68,7 @@ export interface Trial {
 }
 
 export interface Trials {
-  begin(facts: TrialFacts): Trial | undefined;
+  begin(info: TrialInfo): Trial | undefined;
 }
 
 /** The fields of `ActiveInvocation` that a gradual release needs. */
@@ -75,7 +80,7 @@ interface TrialInvocation {
   trial: Trial | undefined;
 }
 
-export interface Joined {
+export interface ReleaseAssignment {
   /** The deployment that runs the attempt, unless the invocation is pinned. */
   readonly deploymentId: DeploymentId;
   /**
@@ -86,19 +91,19 @@ export interface Joined {
 }
 
 /** Chooses the side of an attempt, and begins its trial. */
-export function joinRelease(
+export function assignReleaseSide(
   active: TrialInvocation,
   input: AttemptInput,
-  split: Split,
+  split: ReleaseSplit,
   trials: Trials | undefined,
-): Joined {
+): ReleaseAssignment {
   const { target, runningAtMs = 0, pinnedDeploymentId, entries } = input;
   const { release, oldId } = split;
   const [name, stored] = [releaseNameOf(release), givenSideOf(input)];
   const given = stored?.release === name ? stored : undefined;
   const placement = given
-    ? placeOn(split, given)
-    : placeOf(split, active.invocationId, target, runningAtMs);
+    ? inheritSide(split, given)
+    : drawSide(split, active.invocationId, target, runningAtMs);
   const { step, group } = placement;
   // Keep the earlier deployment: this node may have made the first attempt before it learned of a
   // new share.

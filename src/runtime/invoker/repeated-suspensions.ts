@@ -2,7 +2,7 @@ import { backoffMs } from "#async/backoff";
 import type { InvocationId } from "#core/model/index";
 
 /** Repetitions that start without delay, since a race between two events can cause a few. */
-const AT_ONCE_MAX = 3;
+const UNDELAYED_MAX = 3;
 const BACKOFF = { firstMs: 10, maxMs: 10_000 };
 /** If an invocation resumes later than this after its suspension, it is not delayed. */
 const WINDOW_MS = 10_000;
@@ -47,8 +47,8 @@ export class RepeatedSuspensions {
   /** Returns the delay before the invocation's next attempt. */
   delayMs(invocationId: InvocationId, nowMs: number): number {
     const repeated = this.#byInvocation.get(invocationId);
-    if (repeated === undefined || repeated.count <= AT_ONCE_MAX) return 0;
+    if (repeated === undefined || repeated.count <= UNDELAYED_MAX) return 0;
     if (nowMs - repeated.suspendedAtMs > WINDOW_MS) return 0;
-    return backoffMs(BACKOFF, repeated.count - AT_ONCE_MAX - 1);
+    return backoffMs(BACKOFF, repeated.count - UNDELAYED_MAX - 1);
   }
 }

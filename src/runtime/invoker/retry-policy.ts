@@ -17,7 +17,7 @@ export const DEFAULT_RETRY_POLICY: RetryPolicy = {
  * Attempts that may follow each other without delay. Later ones get a growing minimum delay, since
  * each costs the deployment a request and the log a record.
  */
-const AT_ONCE_MAX = 10;
+const UNDELAYED_MAX = 10;
 const REPEATED_DELAY_MS_MAX = 100;
 
 const JITTER_STEPS = 1 << 16;
@@ -45,7 +45,7 @@ export function decideRetry(
   random: Random,
 ): RetryDecision {
   const { budgetUsed, requestedDelayMs, attemptCount } = failed;
-  const delayMsMin = Math.min(Math.max(0, attemptCount - AT_ONCE_MAX), REPEATED_DELAY_MS_MAX);
+  const delayMsMin = Math.min(Math.max(0, attemptCount - UNDELAYED_MAX), REPEATED_DELAY_MS_MAX);
   if (requestedDelayMs !== undefined) {
     const delayMs = Math.min(Math.max(requestedDelayMs, delayMsMin), RETRY_DELAY_MS_MAX);
     return { kind: "retry", delayMs, usesBudget: false };

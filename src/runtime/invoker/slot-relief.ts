@@ -1,24 +1,24 @@
 import type { AttemptStream } from "./attempt-stream.ts";
 import { type Deadline, type Deadlines, NOT_SCHEDULED } from "./deadlines.ts";
-import { Line } from "./line.ts";
-import type { Quota } from "./quota.ts";
+import { IntrusiveQueue } from "./line.ts";
+import type { SlotQuota } from "./quota.ts";
 import type { Transport } from "./transport/transport.ts";
 
 /** One in this many slots is kept free, as long as some handlers only wait. */
 const RESERVE_SHARE = 8;
 /** Poll interval while slots are scarce. A suspension takes a few milliseconds. */
-const LOOK_MS = 50;
+const POLL_INTERVAL_MS = 50;
 /** Polls for which streams may queue without preemption while a connection is being opened. */
-const CONNECTING_LOOKS_MAX = 4;
+const CONNECTING_POLLS_MAX = 4;
 /**
  * Polls for which streams may queue while connections have free slots, and the deployment is just
  * slow.
  */
-const FREE_SLOTS_LOOKS_MAX = 40;
+const FREE_SLOTS_POLLS_MAX = 40;
 /** Polls for which streams must have queued before handlers under a limit are preempted. */
-const LIMITED_LOOKS_MIN = 100;
+const LIMITED_POLLS_MIN = 100;
 /** The shortest wait that is preempted. A shorter wait may end before the handler has suspended. */
-export const WAIT_MS_MIN = 100;
+export const PREEMPT_WAIT_MS_MIN = 100;
 /** Idle time after which a handler counts as waiting, even if it does not report that. */
 const SILENCE_MS_MIN = 2000;
 /** Time after which a handler that was asked to suspend is no longer expected to. */
@@ -26,7 +26,7 @@ const ANSWER_MS_MAX = 1000;
 
 /** Whether a handler that is not in a step appears to do nothing but wait. */
 export function onlyWaits({ isAwaiting, silentMs }: AttemptStream): boolean {
-  return silentMs >= (isAwaiting ? WAIT_MS_MIN : SILENCE_MS_MIN);
+  return silentMs >= (isAwaiting ? PREEMPT_WAIT_MS_MIN : SILENCE_MS_MIN);
 }
 
 /**
@@ -38,13 +38,13 @@ export function onlyWaits({ isAwaiting, silentMs }: AttemptStream): boolean {
  * Handlers under a limit are preempted last, and never just to refill the reserve, since each would
  * pass its slot in the limit to yet another call.
  */
-export class SlotRelief implements Deadline {
-  readonly #quota: Quota;
+export class SlotPreemption implements Deadline {
+  readonly #quota: SlotQuota;
   readonly #deadlines: Deadlines;
-  readonly #silent: Line<AttemptStream>;
+  readonly #silent: IntrusiveQueue<AttemptStream>;
   readonly #reserveCount: number;
   /** Handlers that were asked to suspend and have not done so yet, oldest request first. */
-  readonly #asked = new Line<AttemptStream>();
+  readonly #suspending = new IntrusiveQueue<AttemptStream>();
   /** Transports whose streams may be queued, each with the number of polls that found a queue. */
   readonly #transports = new Map<Transport, number>();
 
@@ -53,9 +53,9 @@ export class SlotRelief implements Deadline {
   heapIndex = NOT_SCHEDULED;
 
   constructor(parts: {
-    readonly quota: Quota;
+    readonly quota: SlotQuota;
     readonly deadlines: Deadlines;
-    readonly silent: Line<AttemptStream>;
+    readonly silent: IntrusiveQueue<AttemptStream>;
     readonly slotCount: number;
   }) {
     this.#quota = parts.quota;
@@ -66,40 +66,40 @@ export class SlotRelief implements Deadline {
 
   /** Must be called after an invocation has requested a slot. */
   onAcquired(): void {
-    if (this.heapIndex === NOT_SCHEDULED && this.#missingSlots() > 0) this.#look();
+    if (this.heapIndex === NOT_SCHEDULED && this.#missingSlots() > 0) this.#poll();
   }
 
   /** Must be called after a stream was opened. */
   onOpened(transport: Transport): void {
     if (!this.#transports.has(transport)) this.#transports.set(transport, 0);
-    if (this.heapIndex === NOT_SCHEDULED) this.#deadlines.schedule(this, LOOK_MS);
+    if (this.heapIndex === NOT_SCHEDULED) this.#deadlines.schedule(this, POLL_INTERVAL_MS);
   }
 
   /** Called by `Deadlines`. */
   fire(): void {
-    this.#look();
+    this.#poll();
   }
 
-  #look(): void {
+  #poll(): void {
     this.#forgetUnwilling();
-    this.#ask(this.#missingSlots(), (stream) => !stream.isLimited);
-    this.#ask(this.#quota.waitingCount, () => true);
-    for (const [transport, looks] of this.#transports) {
+    this.#preempt(this.#missingSlots(), (stream) => !stream.isLimited);
+    this.#preempt(this.#quota.waitingCount, () => true);
+    for (const [transport, polls] of this.#transports) {
       const { streamsQueued, connecting, hasFreeSlots } = transport.stats();
       if (streamsQueued === 0) {
         this.#transports.delete(transport);
         continue;
       }
-      this.#transports.set(transport, looks + 1);
+      this.#transports.set(transport, polls + 1);
       // If another connection opens soon, no invocation has to suspend.
-      if (connecting > 0 && looks < CONNECTING_LOOKS_MAX) continue;
-      if (hasFreeSlots === true && looks < FREE_SLOTS_LOOKS_MAX) continue;
-      this.#ask(streamsQueued, (stream) => stream.transport === transport && !stream.isLimited);
-      if (looks < LIMITED_LOOKS_MIN) continue;
-      this.#ask(streamsQueued, (stream) => stream.transport === transport);
+      if (connecting > 0 && polls < CONNECTING_POLLS_MAX) continue;
+      if (hasFreeSlots === true && polls < FREE_SLOTS_POLLS_MAX) continue;
+      this.#preempt(streamsQueued, (stream) => stream.transport === transport && !stream.isLimited);
+      if (polls < LIMITED_POLLS_MIN) continue;
+      this.#preempt(streamsQueued, (stream) => stream.transport === transport);
     }
     if (this.#missingSlots() > 0 || this.#transports.size > 0) {
-      this.#deadlines.schedule(this, LOOK_MS);
+      this.#deadlines.schedule(this, POLL_INTERVAL_MS);
     }
   }
 
@@ -109,14 +109,14 @@ export class SlotRelief implements Deadline {
   }
 
   /** Asks handlers to suspend until `count` of them are about to. */
-  #ask(count: number, selects: (stream: AttemptStream) => boolean): void {
-    let left = count - this.#asked.count;
+  #preempt(count: number, selects: (stream: AttemptStream) => boolean): void {
+    let left = count - this.#suspending.count;
     let stream = this.#silent.first;
-    while (left > 0 && stream !== undefined && stream.silentMs >= WAIT_MS_MIN) {
+    while (left > 0 && stream !== undefined && stream.silentMs >= PREEMPT_WAIT_MS_MIN) {
       const next = stream.behind;
       if (selects(stream) && onlyWaits(stream)) {
         stream.askToSuspend();
-        this.#asked.join(stream);
+        this.#suspending.join(stream);
         left--;
       }
       stream = next;
@@ -124,9 +124,13 @@ export class SlotRelief implements Deadline {
   }
 
   #forgetUnwilling(): void {
-    for (let stream = this.#asked.first; stream !== undefined; stream = this.#asked.first) {
+    for (
+      let stream = this.#suspending.first;
+      stream !== undefined;
+      stream = this.#suspending.first
+    ) {
       if (stream.silentMs < ANSWER_MS_MAX) return;
-      this.#asked.remove(stream);
+      this.#suspending.remove(stream);
     }
   }
 }

@@ -1,10 +1,10 @@
-import type { Handover, InvokerHost } from "./invoker-contract.ts";
+import type { InvocationHandover, InvokerHost } from "./invoker-contract.ts";
 
 /** The fields that decide on which deployment an invocation runs. */
-export type Destination = Pick<Handover, "target" | "pinnedId">;
+export type InvocationDestination = Pick<InvocationHandover, "target" | "pinnedId">;
 
 /** The invocations of one handler and pinned deployment that stay in a partition's store. */
-export interface StoredQueue extends Destination {
+export interface StoredQueue extends InvocationDestination {
   /** Number of invocations. It includes those that ended in the store, until the next pass ends. */
   count: number;
   /** Invocations that were left in the store since the current pass began. */
@@ -20,13 +20,13 @@ export interface StoredQueue extends Destination {
  */
 export class StoredQueues {
   readonly #waitingMax: number;
-  readonly #countWaiting: (destination: Destination) => number;
+  readonly #countWaiting: (destination: InvocationDestination) => number;
   readonly #hosts = new Map<InvokerHost, Map<string, StoredQueue>>();
 
   /**
    * @param countWaiting counts the invocations in memory that are queued for the same destination
    */
-  constructor(waitingMax: number, countWaiting: (destination: Destination) => number) {
+  constructor(waitingMax: number, countWaiting: (destination: InvocationDestination) => number) {
     this.#waitingMax = waitingMax;
     this.#countWaiting = countWaiting;
   }
@@ -40,15 +40,15 @@ export class StoredQueues {
   }
 
   /** Returns true if the invocation is to stay in the store for now. */
-  keeps(host: InvokerHost, handover: Handover): boolean {
+  keeps(host: InvokerHost, handover: InvocationHandover): boolean {
     const queue = this.#hosts.get(host)?.get(keyOf(handover));
     const isCounted = queue !== undefined && handover.isFromPass === true;
     // New invocations get only half of the capacity, or they would starve the stored ones.
-    const room = queue === undefined || isCounted ? this.#waitingMax : this.#waitingMax / 2;
+    const capacity = queue === undefined || isCounted ? this.#waitingMax : this.#waitingMax / 2;
     // Always accept these: only an attempt frees a limit's slots, for which other services may
     // wait.
     const isLimited = handover.grant !== undefined || handover.mustAsk === true;
-    if (isLimited || this.#countWaiting(handover) < room) {
+    if (isLimited || this.#countWaiting(handover) < capacity) {
       if (isCounted && queue.count > 0) queue.count--;
       return false;
     }
@@ -96,7 +96,7 @@ export class StoredQueues {
     this.#hosts.delete(host);
   }
 
-  #add(host: InvokerHost, { target, pinnedId }: Destination): StoredQueue {
+  #add(host: InvokerHost, { target, pinnedId }: InvocationDestination): StoredQueue {
     const queue = { target, pinnedId, count: 0, leftInPass: 0, passesToRecount: 0 };
     const known = this.#hosts.get(host);
     this.#hosts.set(host, (known ?? new Map<string, StoredQueue>()).set(keyOf(queue), queue));
@@ -105,6 +105,6 @@ export class StoredQueues {
   }
 }
 
-function keyOf({ target, pinnedId }: Destination): string {
+function keyOf({ target, pinnedId }: InvocationDestination): string {
   return `${target.service}/${target.handler} ${pinnedId}`;
 }

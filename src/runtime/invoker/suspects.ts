@@ -17,9 +17,9 @@ import type { InvocationId } from "#core/model/index";
 export const SUSPECT_BYTES_MIN: number = 4 * 1024 * 1024;
 
 /** Crashes after which an invocation is paused. */
-const ENDS_MAX = 2;
+const CRASHES_MAX = 2;
 /** Polls for which a suspect waits while other large messages are held. Then it starts anyway. */
-const LOOKS_MAX = 60;
+const POLLS_MAX = 60;
 /** Maximum of marker files that are read at startup. Each stands for a crash. */
 const FILES_MAX = 100;
 
@@ -31,7 +31,7 @@ interface Suspect {
 /**
  * Tracks invocations whose messages were being read during a crash, as files in a dedicated folder.
  */
-export class Suspects {
+export class CrashSuspects {
   readonly #folder: string;
   readonly #suspects = new Map<string, Suspect>();
 
@@ -70,7 +70,7 @@ export class Suspects {
   shouldWait(id: InvocationId, heldBytes: number): boolean {
     const suspect = this.#suspects.get(id);
     if (suspect === undefined || heldBytes < SUSPECT_BYTES_MIN) return false;
-    return ++suspect.looks <= LOOKS_MAX;
+    return ++suspect.looks <= POLLS_MAX;
   }
 
   /**
@@ -79,7 +79,7 @@ export class Suspects {
    */
   takeGuilty(id: InvocationId): number | undefined {
     const ends = this.#suspects.get(id)?.ends ?? 0;
-    if (ends < ENDS_MAX) return undefined;
+    if (ends < CRASHES_MAX) return undefined;
     this.hasRead(id);
     return ends;
   }

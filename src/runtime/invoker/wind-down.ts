@@ -3,7 +3,7 @@ import type { ActiveInvocation } from "./active-invocation.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
 
 /** Poll interval while waiting for handlers to suspend before a shutdown. */
-const LOOK_MS = 10;
+const POLL_INTERVAL_MS = 10;
 
 /**
  * Asks handlers to suspend before a shutdown, and resolves when they have or the timeout expires. A
@@ -23,6 +23,6 @@ export async function windDown(
   for (;;) {
     busy = busy.filter(({ active, stream }) => active.stream === stream);
     if (busy.length === 0 || clock.monotonicMs() >= giveUpAtMs) return;
-    await sleep(scheduler, LOOK_MS);
+    await sleep(scheduler, POLL_INTERVAL_MS);
   }
 }

@@ -6,7 +6,7 @@ import type { CallingHandler } from "#core/model/calling-handler";
 import { failureOf, OBJECTS_SERVICE } from "#core/model/index";
 import type { CallRequest } from "#core/service-protocol/index";
 import { CONFINED_PROBLEM } from "#runtime/calls/inherited-scope";
-import type { BuiltInAnswer, BuiltInCalls } from "#runtime/invoker/index";
+import type { BuiltInCallResult, BuiltInCalls } from "#runtime/invoker/index";
 import type { ListRange, ObjectLists } from "./object-lists.ts";
 import { parseQuery } from "./read-query.ts";
 
@@ -36,7 +36,7 @@ async function answer(
   lists: Pick<ObjectLists, "list">,
   request: CallRequest,
   caller: CallingHandler | undefined,
-): Promise<BuiltInAnswer> {
+): Promise<BuiltInCallResult> {
   const { service, scope, all_scopes: isAll, ...query } = parseQuery(request.parameter);
   if (typeof service !== "string") throw invalid('"service" must name the objects to list');
   const named = { scope: scope ?? (request.scope || undefined), isAll: isAll ?? false };
@@ -63,7 +63,7 @@ function rangeOf(
   return { scope: scope || undefined };
 }
 
-function refuse(error: unknown): BuiltInAnswer {
+function refuse(error: unknown): BuiltInCallResult {
   if (!(error instanceof ServerError && TERMINAL.has(error.code))) {
     return { notYet: `objects cannot be listed now: ${errorMessage(error)}` };
   }

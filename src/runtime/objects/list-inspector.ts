@@ -7,7 +7,7 @@ import type { Inspector, PartitionHost } from "#runtime/partition/index";
 import { notLeader } from "#runtime/partition/inspection/leader-question";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { Encryption } from "#security/encryption/index";
-import { countFitting, type SpaceAnswer, type SpaceQuery } from "./list-query.ts";
+import { countFitting, type PartitionListQuery, type PartitionListResponse } from "./list-query.ts";
 import { ScanQueue } from "./scan-queue.ts";
 import { scanState } from "./scan-state.ts";
 import { findUnreadable, searchIndex } from "./search-index.ts";
@@ -32,7 +32,7 @@ export interface ListInspectorOptions {
 export function listInspector(options: ListInspectorOptions): Inspector {
   const scans = new ScanQueue(options.clock);
   return async ({ partitionId }, request) => {
-    const query = request as SpaceQuery;
+    const query = request as PartitionListQuery;
     const store = options.host.processor(partitionId)?.store;
     if (store === undefined) throw notLeader(partitionId);
     const serviceNow = () => store.catalogue.services().get(query.service);
@@ -62,10 +62,10 @@ export function listInspector(options: ListInspectorOptions): Inspector {
     if (service === undefined) return answer({ found: [] }, "incomplete");
     if (!store.catalogue.isIndexWritten) await options.host.flush();
     const page = await withSnapshot(options, store, async (reader) => {
-      const place = { store, reader, service };
+      const context = { store, reader, service };
       return {
-        ...(await searchIndex(place, query)),
-        unreadable: await findUnreadable(place, query),
+        ...(await searchIndex(context, query)),
+        unreadable: await findUnreadable(context, query),
       };
     });
     // The index definition may have changed during the read, and removed entries.
@@ -77,7 +77,10 @@ export function listInspector(options: ListInspectorOptions): Inspector {
 }
 
 /** Builds the response, with no more objects than a page can hold. */
-function answer(page: Omit<SpaceAnswer, "state">, state: SpaceAnswer["state"]): SpaceAnswer {
+function answer(
+  page: Omit<PartitionListResponse, "state">,
+  state: PartitionListResponse["state"],
+): PartitionListResponse {
   const found = page.found.slice(0, countFitting(page.found));
   const frontier = found.length < page.found.length ? found.at(-1)?.position : page.frontier;
   const shown = found.map((each) => {

@@ -11,16 +11,16 @@ import { encodeValue } from "#runtime/partition-store/index-keys";
 const PAGE_CHARACTERS_MAX = 1_000_000;
 
 /** A range of encoded values or positions, from `from` inclusive to `to` exclusive. */
-export interface Bounds {
+export interface IndexBounds {
   readonly from: string;
   readonly to: string;
 }
 
-export interface FieldFilter extends Bounds {
+export interface FieldFilter extends IndexBounds {
   readonly source: string;
 }
 
-export interface SpaceQuery {
+export interface PartitionListQuery {
   readonly service: string;
   /** A scope, `NO_SCOPE` or `ALL_SCOPES`. */
   readonly space: string;
@@ -43,7 +43,7 @@ export interface FoundObject {
   readonly values: readonly IndexValue[];
 }
 
-export interface SpaceAnswer {
+export interface PartitionListResponse {
   /** The matching objects, in the query's order. */
   readonly found: readonly FoundObject[];
   /** The last position that was examined. Missing if nothing follows it. */
@@ -54,18 +54,22 @@ export interface SpaceAnswer {
   readonly unreadable?: { readonly instance: string; readonly source: string } | undefined;
 }
 
-export function matches(query: SpaceQuery, values: readonly IndexValue[]): boolean {
+export function matchesFilters(query: PartitionListQuery, values: readonly IndexValue[]): boolean {
   return query.filters.every((filter) =>
     isWithin(encodeValue(values[query.sources.indexOf(filter.source)] ?? null), filter),
   );
 }
 
-export function isWithin(text: string, { from, to }: Bounds): boolean {
+export function isWithin(text: string, { from, to }: IndexBounds): boolean {
   return text >= from && text < to;
 }
 
 /** Returns the part of the bounds that remains after a scan has passed a position. */
-export function boundsAfter(last: string, { from, to }: Bounds, isDescending: boolean): Bounds {
+export function boundsAfter(
+  last: string,
+  { from, to }: IndexBounds,
+  isDescending: boolean,
+): IndexBounds {
   return isDescending ? { from, to: last } : { from: `${last}\0`, to };
 }
 
@@ -75,7 +79,7 @@ export function comparePositions(left: string, right: string, isDescending: bool
 }
 
 /** Sorts all matching objects in place, and returns the first page of them. */
-export function firstOf(all: FoundObject[], { isDescending, limit }: SpaceQuery) {
+export function firstPageOf(all: FoundObject[], { isDescending, limit }: PartitionListQuery) {
   all.sort((left, right) => comparePositions(left.position, right.position, isDescending));
   const found = all.slice(0, limit);
   return { found, frontier: all.length > limit ? found.at(-1)?.position : undefined };

@@ -7,7 +7,12 @@ import type { PartitionInspection } from "#runtime/partition/index";
 import { askLeader } from "#runtime/partition/inspection/inspectors";
 import { ALL_SCOPES, NO_SCOPE } from "#runtime/partition-store/index-keys";
 import { ENCRYPTED_SCAN, LIST_INSPECTOR } from "./list-inspector.ts";
-import { comparePositions, countFitting, type SpaceAnswer, type SpaceQuery } from "./list-query.ts";
+import {
+  comparePositions,
+  countFitting,
+  type PartitionListQuery,
+  type PartitionListResponse,
+} from "./list-query.ts";
 import { cursorOf, readQuery } from "./read-query.ts";
 
 /** The scopes whose objects are listed. `scope: undefined` selects objects without a scope. */
@@ -22,7 +27,7 @@ export interface ObjectListsOptions {
 }
 
 /** Maximum of queries to partitions that one node has in flight. */
-const ASKED_MAX = 2_000;
+const IN_FLIGHT_MAX = 2_000;
 
 /**
  * Lists objects by the fields that their service has declared. It runs on any node: it queries the
@@ -30,22 +35,26 @@ const ASKED_MAX = 2_000;
  */
 export class ObjectLists {
   readonly #options: ObjectListsOptions;
-  #askedCount = 0;
+  #inFlightCount = 0;
 
   constructor(options: ObjectListsOptions) {
     this.#options = options;
   }
 
   /**
-   * @param asked an `ObjectListQuery` that has not been validated yet
+   * @param rawQuery an `ObjectListQuery` that has not been validated yet
    * @throws ServerError `INVALID_ARGUMENT`, `LIST_TOO_LARGE`, `TOO_MANY_REQUESTS`, and the errors
    *   of `fieldsOf` and `requireKey`
    */
-  async list(service: string, range: ListRange, asked: unknown): Promise<ObjectList> {
+  async list(service: string, range: ListRange, rawQuery: unknown): Promise<ObjectList> {
     const fields = this.#options.fieldsOf(service);
-    const query = readQuery(asked, fields);
+    const query = readQuery(rawQuery, fields);
     // Request one extra object, to find out whether there is another page.
-    const answers = await this.#ask(range, { ...query, service, limit: query.limit + 1 });
+    const answers = await this.#queryPartitions(range, {
+      ...query,
+      service,
+      limit: query.limit + 1,
+    });
     if (answers.some(({ state }) => state === "too-large")) throw tooLarge();
     const compare = (left: string, right: string) =>
       comparePositions(left, right, query.isDescending);
@@ -72,27 +81,32 @@ export class ObjectLists {
     };
   }
 
-  async #ask(range: ListRange, query: Omit<SpaceQuery, "space">): Promise<readonly SpaceAnswer[]> {
-    const places = this.#placesOf(range);
-    if (this.#askedCount >= ASKED_MAX) {
+  async #queryPartitions(
+    range: ListRange,
+    query: Omit<PartitionListQuery, "space">,
+  ): Promise<readonly PartitionListResponse[]> {
+    const targets = this.#targetsOf(range);
+    if (this.#inFlightCount >= IN_FLIGHT_MAX) {
       throw new ServerError(
         "TOO_MANY_REQUESTS",
         "This node is working on too many lists of objects",
       );
     }
-    const ask = async ({ partitionId, space }: (typeof places)[number]) => {
-      this.#askedCount++;
+    const ask = async ({ partitionId, space }: (typeof targets)[number]) => {
+      this.#inFlightCount++;
       try {
-        const question = { partitionId, name: LIST_INSPECTOR, request: { ...query, space } };
-        return await askLeader(this.#options.partitions, question);
+        const inspection = { partitionId, name: LIST_INSPECTOR, request: { ...query, space } };
+        return await askLeader(this.#options.partitions, inspection);
       } finally {
-        this.#askedCount--;
+        this.#inFlightCount--;
       }
     };
-    return (await Promise.all(places.map(ask))) as SpaceAnswer[];
+    return (await Promise.all(targets.map(ask))) as PartitionListResponse[];
   }
 
-  #placesOf(range: ListRange): readonly { readonly partitionId: number; readonly space: string }[] {
+  #targetsOf(
+    range: ListRange,
+  ): readonly { readonly partitionId: number; readonly space: string }[] {
     const { partitions } = this.#options;
     if (range === "all-scopes" || range.scope === undefined) {
       const spaces = range === "all-scopes" ? [NO_SCOPE, ALL_SCOPES] : [NO_SCOPE];
@@ -110,7 +124,7 @@ export class ObjectLists {
 }
 
 function findUnreadable(
-  answers: readonly SpaceAnswer[],
+  answers: readonly PartitionListResponse[],
   fields: readonly IndexField[],
 ): ObjectList["unreadable"] {
   const first = answers.find(({ unreadable }) => unreadable !== undefined)?.unreadable;

@@ -7,12 +7,17 @@ import {
   KEY_SOURCE,
   TEXT_LENGTH_MAX,
 } from "#core/model/object-settings";
-import { behind, encodeStart, encodeValue } from "#runtime/partition-store/index-keys";
-import { type Bounds, boundsAfter, type FieldFilter, type SpaceQuery } from "./list-query.ts";
+import { afterPrefix, encodeTextPrefix, encodeValue } from "#runtime/partition-store/index-keys";
+import {
+  boundsAfter,
+  type FieldFilter,
+  type IndexBounds,
+  type PartitionListQuery,
+} from "./list-query.ts";
 
 const PAGE_MAX = 1_000;
 export const PAGE_SIZES = { usual: 50, max: PAGE_MAX };
-const EVERYTHING: Bounds = { from: "\0", to: "\xff" };
+const EVERYTHING: IndexBounds = { from: "\0", to: "\xff" };
 /** This is large because a cursor contains a key, which may be as long as the path of a call. */
 export const QUERY_BYTES_MAX = 128 * 1024;
 
@@ -24,23 +29,23 @@ type Members = Readonly<Record<string, unknown>>;
  */
 export function parseQuery(bytes: Uint8Array): Members {
   if (bytes.length > QUERY_BYTES_MAX) throw invalid(`A query has at most ${QUERY_BYTES_MAX} bytes`);
-  let asked: unknown;
+  let rawQuery: unknown;
   try {
-    asked = bytes.length === 0 ? {} : JSON.parse(new TextDecoder().decode(bytes));
+    rawQuery = bytes.length === 0 ? {} : JSON.parse(new TextDecoder().decode(bytes));
   } catch {
     // The parser's message is dropped, since it would quote the query.
   }
-  if (!isObject(asked)) throw invalid("A query is a JSON object");
-  return asked;
+  if (!isObject(rawQuery)) throw invalid("A query is a JSON object");
+  return rawQuery;
 }
 
 /** @throws ServerError `INVALID_ARGUMENT` */
 export function readQuery(
-  asked: unknown,
+  rawQuery: unknown,
   fields: readonly IndexField[],
-): Omit<SpaceQuery, "service" | "space"> {
-  if (!isObject(asked)) throw invalid("A query is a JSON object");
-  const present = Object.fromEntries(Object.entries(asked).filter(([, each]) => each !== null));
+): Omit<PartitionListQuery, "service" | "space"> {
+  if (!isObject(rawQuery)) throw invalid("A query is a JSON object");
+  const present = Object.fromEntries(Object.entries(rawQuery).filter(([, each]) => each !== null));
   const { where = {}, sort, limit = PAGE_SIZES.usual, cursor, ...others } = present;
   const [other] = Object.keys(others);
   if (other !== undefined)
@@ -92,26 +97,26 @@ function joinFilters(filters: readonly FieldFilter[]): readonly FieldFilter[] {
   return [...joined.values()].sort((left, right) => (left.source < right.source ? -1 : 1));
 }
 
-function boundsOf(name: string, wanted: unknown): Bounds {
+function boundsOf(name: string, wanted: unknown): IndexBounds {
   const conditions = Object.entries(isObject(wanted) ? wanted : { eq: wanted });
   if (conditions.length === 0) throw invalid(`The filter for ${name} has no condition`);
   return conditions.map(([how, value]) => conditionOf(name, how, value)).reduce(intersect);
 }
 
-function conditionOf(name: string, how: string, value: unknown): Bounds {
+function conditionOf(name: string, how: string, value: unknown): IndexBounds {
   const isOrdered = typeof value === "string" || Number.isFinite(value);
   const encoded = encodeValue(asIndexValue(value));
-  const type = { from: encoded.charAt(0), to: behind(encoded.charAt(0)) };
+  const type = { from: encoded.charAt(0), to: afterPrefix(encoded.charAt(0)) };
   if (how === "eq" && (isOrdered || value === null || typeof value === "boolean")) {
-    return { from: encoded, to: behind(encoded) };
+    return { from: encoded, to: afterPrefix(encoded) };
   }
   if (how === "prefix" && typeof value === "string" && isPrefix(value)) {
-    return { from: encodeStart(value), to: behind(encodeStart(value)) };
+    return { from: encodeTextPrefix(value), to: afterPrefix(encodeTextPrefix(value)) };
   }
-  if (isOrdered && how === "gt") return { ...type, from: behind(encoded) };
+  if (isOrdered && how === "gt") return { ...type, from: afterPrefix(encoded) };
   if (isOrdered && how === "gte") return { ...type, from: encoded };
   if (isOrdered && how === "lt") return { ...type, to: encoded };
-  if (isOrdered && how === "lte") return { ...type, to: behind(encoded) };
+  if (isOrdered && how === "lte") return { ...type, to: afterPrefix(encoded) };
   throw invalid(
     `The filter for ${name} is wrong: eq takes a text, a number, true, false or null; gt, gte, ` +
       "lt and lte take a text or a number; and prefix takes a text of up to 200 characters",
@@ -127,21 +132,21 @@ function isPrefix(text: string): boolean {
  * Whether the bounds select exactly one value. A whole text has a terminator that a prefix lacks,
  * and a whole number has a fixed length.
  */
-function isSingleValue({ from, to }: Bounds): boolean {
+function isSingleValue({ from, to }: IndexBounds): boolean {
   const zero = encodeValue(0);
-  const isWhole = from.startsWith(encodeStart(""))
+  const isWhole = from.startsWith(encodeTextPrefix(""))
     ? from.endsWith("\0\0")
     : !from.startsWith(zero.charAt(0)) || from.length === zero.length;
-  return isWhole && to === behind(from);
+  return isWhole && to === afterPrefix(from);
 }
 
-function intersect(left: Bounds, right: Bounds): Bounds {
+function intersect(left: IndexBounds, right: IndexBounds): IndexBounds {
   const [, from = ""] = [left.from, right.from].sort();
   const [to = ""] = [left.to, right.to].sort();
   return { from, to };
 }
 
-type Ordered = Pick<SpaceQuery, "order" | "isDescending">;
+type Ordered = Pick<PartitionListQuery, "order" | "isDescending">;
 
 /** Encodes a cursor. It does not depend on partitions, so it stays valid across a resize. */
 export function cursorOf(position: string, query: Ordered): string {

@@ -13,14 +13,14 @@ import {
 } from "#runtime/partition-store/keys";
 import {
   type FoundObject,
-  firstOf,
+  firstPageOf,
   isWithin,
-  matches,
-  type SpaceAnswer,
-  type SpaceQuery,
+  matchesFilters,
+  type PartitionListQuery,
+  type PartitionListResponse,
 } from "./list-query.ts";
 
-export interface ScanPlace {
+export interface StateScanContext {
   readonly partitionId: number;
   readonly reader: KeyValueReader;
   /**
@@ -39,29 +39,29 @@ interface StoredObject {
 
 /** Returns undefined if the state exceeds the bounds. */
 export async function scanState(
-  place: ScanPlace,
-  query: SpaceQuery,
-): Promise<Omit<SpaceAnswer, "state"> | undefined> {
+  context: StateScanContext,
+  query: PartitionListQuery,
+): Promise<Omit<PartitionListResponse, "state"> | undefined> {
   const names = new Set(query.sources.map(stateNameOf));
   const all: FoundObject[] = [];
-  let unreadable: SpaceAnswer["unreadable"];
+  let unreadable: PartitionListResponse["unreadable"];
   const finish = (read: StoredObject | undefined): void => {
-    const found = read && examine(place, query, read);
+    const found = read && examine(context, query, read);
     if (found === undefined) return;
     const { instance, position, values } = found;
     const unknown = query.filters.find(
       ({ source }) => values[query.sources.indexOf(source)] === UNREADABLE_INDEX_VALUE,
     );
     unreadable ??= unknown && { instance, source: unknown.source };
-    if (matches(query, values) && isWithin(position, query.order)) all.push(found);
+    if (matchesFilters(query, values) && isWithin(position, query.order)) all.push(found);
   };
   let [rowCount, bytes] = [0, 0];
   let object: StoredObject | undefined;
-  const start = prefixOf(place.partitionId, query.space);
-  const rows = place.reader.iterate({ start, end: prefixEnd(start) }, { bytesMax: 1024 * 1024 });
+  const start = prefixOf(context.partitionId, query.space);
+  const rows = context.reader.iterate({ start, end: prefixEnd(start) }, { bytesMax: 1024 * 1024 });
   for await (const { key, value } of rows) {
     bytes += key.length + value.length;
-    if (++rowCount > place.bounds.rowsMax || bytes > place.bounds.bytesMax) return undefined;
+    if (++rowCount > context.bounds.rowsMax || bytes > context.bounds.bytesMax) return undefined;
     const { instance, rest } = readInstanceKey(key);
     if (instance !== object?.instance) {
       finish(object);
@@ -71,7 +71,7 @@ export async function scanState(
     if (names.has(name)) object.state.set(name, value);
   }
   finish(object);
-  return { ...firstOf(all, query), unreadable };
+  return { ...firstPageOf(all, query), unreadable };
 }
 
 /** The rows of a scope share its partition key. */
@@ -82,13 +82,13 @@ function prefixOf(partitionId: number, space: string): Uint8Array {
 
 /** Returns an object's values and position, or undefined if it is of another service or scope. */
 function examine(
-  place: ScanPlace,
-  query: SpaceQuery,
+  context: StateScanContext,
+  query: PartitionListQuery,
   { instance, state }: StoredObject,
 ): FoundObject | undefined {
   const { scope, service } = splitInstance(instance);
   const isInSpace = query.space === (scope ?? NO_SCOPE) || (query.space === ALL_SCOPES && !!scope);
-  const decrypt = service === query.service && isInSpace ? place.decryptorOf(scope) : undefined;
+  const decrypt = service === query.service && isInSpace ? context.decryptorOf(scope) : undefined;
   if (decrypt === undefined) return undefined;
   const read = fieldReader((name) => {
     const stored = state.get(name);

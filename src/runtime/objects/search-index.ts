@@ -4,7 +4,7 @@ import type { CataloguedService } from "#core/state-machine/objects/catalogue";
 import type { KeyValueReader } from "#engine";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import {
-  behind,
+  afterPrefix,
   encodeValue,
   entryKey,
   fieldPrefix,
@@ -15,11 +15,11 @@ import {
   boundsAfter,
   type FieldFilter,
   type FoundObject,
-  firstOf,
+  firstPageOf,
   isWithin,
-  matches,
-  type SpaceAnswer,
-  type SpaceQuery,
+  matchesFilters,
+  type PartitionListQuery,
+  type PartitionListResponse,
 } from "./list-query.ts";
 
 /**
@@ -38,7 +38,7 @@ const WALKED_BYTES_MAX = 2 * 1024 * 1024;
 /** Entries per read. It is small because the engine limits reads only by count, not by size. */
 const READ_MAX = 128;
 
-export interface IndexPlace {
+export interface IndexSearchContext {
   readonly store: PartitionStore;
   /** A snapshot, so that entries and values agree. */
   readonly reader: KeyValueReader;
@@ -50,9 +50,9 @@ export interface IndexPlace {
  * so the search tries whether one of the filters has few enough entries to read and sort them all.
  */
 export async function searchIndex(
-  place: IndexPlace,
-  query: SpaceQuery,
-): Promise<Omit<SpaceAnswer, "state">> {
+  context: IndexSearchContext,
+  query: PartitionListQuery,
+): Promise<Omit<PartitionListResponse, "state">> {
   const { isDescending, limit } = query;
   const others = query.filters.filter(({ source }) => source !== query.order.source);
   const found: FoundObject[] = [];
@@ -60,18 +60,18 @@ export async function searchIndex(
   let count = Math.min(others.length === 0 ? limit : 2 * limit, PAGE);
   let bytesLeft = WALKED_BYTES_MAX;
   for (let walked = 0; ; count = Math.min(2 * count, PAGE)) {
-    const read = await readPositions(place, query, { ...rest, count, bytesLeft });
+    const read = await readPositions(context, query, { ...rest, count, bytesLeft });
     const { positions } = read;
     bytesLeft = read.bytesLeft;
-    found.push(...(await readObjects(place, query, positions)));
+    found.push(...(await readObjects(context, query, positions)));
     const last = positions.at(-1);
-    if (found.length > limit) return firstOf(found, query);
+    if (found.length > limit) return firstPageOf(found, query);
     if (last === undefined || read.isAll) return { found };
     const isSpent = walked >= WALKED_MAX || bytesLeft <= 0;
     if (found.length === limit || isSpent) return { found, frontier: last };
     for (const filter of walked === 0 ? others : []) {
-      const all = await readFew(place, query, filter);
-      if (all !== undefined) return firstOf(all, query);
+      const all = await readFew(context, query, filter);
+      if (all !== undefined) return firstPageOf(all, query);
     }
     walked += count;
     rest = { ...rest, ...boundsAfter(last, rest, isDescending) };
@@ -80,29 +80,33 @@ export async function searchIndex(
 
 /** Finds one object of the space whose state for one of the filters is not JSON. */
 export async function findUnreadable(
-  place: IndexPlace,
-  query: SpaceQuery,
-): Promise<SpaceAnswer["unreadable"]> {
+  context: IndexSearchContext,
+  query: PartitionListQuery,
+): Promise<PartitionListResponse["unreadable"]> {
   const from = encodeValue(UNREADABLE_INDEX_VALUE);
-  const first = { from, to: behind(from), count: 1, bytesLeft: WALKED_BYTES_MAX };
+  const first = { from, to: afterPrefix(from), count: 1, bytesLeft: WALKED_BYTES_MAX };
   for (const { source } of query.filters) {
-    const [position] = (await readPositions(place, query, { source, ...first })).positions;
+    const [position] = (await readPositions(context, query, { source, ...first })).positions;
     if (position !== undefined) return { instance: instanceAt(position, query.service), source };
   }
   return undefined;
 }
 
 /** Returns all matching objects, or undefined if the filter selects too many. */
-async function readFew(place: IndexPlace, query: SpaceQuery, filter: FieldFilter) {
+async function readFew(
+  context: IndexSearchContext,
+  query: PartitionListQuery,
+  filter: FieldFilter,
+) {
   const most = { count: SORTED_MAX, bytesLeft: WALKED_BYTES_MAX };
-  const { positions, isAll } = await readPositions(place, query, { ...filter, ...most });
-  return isAll ? readObjects(place, query, positions) : undefined;
+  const { positions, isAll } = await readPositions(context, query, { ...filter, ...most });
+  return isAll ? readObjects(context, query, positions) : undefined;
 }
 
 /** Reads the first index entries of a field, up to `count` entries or `bytesLeft` bytes. */
 async function readPositions(
-  { store, reader, service }: IndexPlace,
-  { space, isDescending: reverse }: SpaceQuery,
+  { store, reader, service }: IndexSearchContext,
+  { space, isDescending: reverse }: PartitionListQuery,
   { source, count, bytesLeft, ...bounds }: FieldFilter & Record<"count" | "bytesLeft", number>,
 ) {
   const positions: string[] = [];
@@ -132,8 +136,8 @@ async function readPositions(
  * Reads the objects at these positions, which may be of any field, and returns those that match.
  */
 async function readObjects(
-  { store, reader, service }: IndexPlace,
-  query: SpaceQuery,
+  { store, reader, service }: IndexSearchContext,
+  query: PartitionListQuery,
   positions: readonly string[],
 ): Promise<FoundObject[]> {
   if (positions.length === 0) return [];
@@ -148,7 +152,7 @@ async function readObjects(
     // While a field's index is being built, an object without it is left out, not shown with
     // `null`.
     const values = numbers.map((number) => row.get(number ?? 0));
-    if (!values.every((value) => value !== undefined) || !matches(query, values)) return [];
+    if (!values.every((value) => value !== undefined) || !matchesFilters(query, values)) return [];
     const position = positionOf(values[orderAt] ?? null, instance);
     return isWithin(position, query.order) ? { position, instance, values } : [];
   });

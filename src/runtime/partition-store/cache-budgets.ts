@@ -19,7 +19,7 @@ export interface CacheBudgets {
 }
 
 /** Creates the budgets that all partitions of a node share. */
-export function cacheRooms(): CacheBudgets {
+export function createCacheBudgets(): CacheBudgets {
   return {
     invocations: new CacheBudget(24 * 1024),
     instances: new CacheBudget(24 * 1024),

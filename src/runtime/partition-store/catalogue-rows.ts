@@ -48,12 +48,12 @@ export class CatalogueRows implements CatalogueTables {
   #isWriting = false;
 
   constructor(context: TableContext) {
-    const { partitionId, reader, undo, tables, rooms } = context;
+    const { partitionId, reader, undo, tables, budgets } = context;
     this.#partitionId = partitionId;
     this.#reader = reader;
     const format: RowFormat<IndexedValues> = {
       assert: rowAssertion(partitionId, "objectValues"),
-      room: rooms.instances,
+      budget: budgets.instances,
       key: (name) => this.#valuesKey(name),
       encode: (values) => encodeJson(values),
       decode: decodeValues,

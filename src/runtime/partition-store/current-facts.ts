@@ -1,10 +1,10 @@
-import { type Facts, INITIAL_FACTS } from "./facts.ts";
+import { INITIAL_METADATA, type PartitionMetadata } from "./facts.ts";
 import { type RowAssertion, rowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
 
 /** A partition's metadata row in memory. Several tables keep their counters in it. */
-export class CurrentFacts {
-  row: Facts = INITIAL_FACTS;
+export class CurrentMetadata {
+  row: PartitionMetadata = INITIAL_METADATA;
   /** True if the next flush has to write the row. */
   isDirty = false;
   readonly #undo: UndoLog;
@@ -16,7 +16,7 @@ export class CurrentFacts {
   }
 
   /** Changes the metadata while a record is applied. A rollback of the record restores it. */
-  change(change: Partial<Facts>): void {
+  change(change: Partial<PartitionMetadata>): void {
     const before = this.row;
     this.set(change);
     this.#undo.push(() => {
@@ -25,7 +25,7 @@ export class CurrentFacts {
   }
 
   /** Changes the metadata between records, without undo. */
-  set(change: Partial<Facts>): void {
+  set(change: Partial<PartitionMetadata>): void {
     this.row = { ...this.row, ...change };
     this.isDirty = true;
   }

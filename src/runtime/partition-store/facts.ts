@@ -41,7 +41,7 @@ export interface Cut {
 }
 
 /** The counters and other metadata of a partition, which every flush writes as one row. */
-export interface Facts extends StoredFormat {
+export interface PartitionMetadata extends StoredFormat {
   readonly appliedIndex: number;
   readonly sequence: number;
   readonly outboxSequence: number;
@@ -64,7 +64,7 @@ const format = {
 /** Reads only the format fields of the row, which every version understands. */
 const formatCodec = message<StoredFormat>(format);
 
-export const factsCodec = message<Facts>({
+export const partitionMetadataCodec = message<PartitionMetadata>({
   appliedIndex: field(1, uint),
   sequence: field(2, uint),
   outboxSequence: field(3, uint),
@@ -80,54 +80,57 @@ export const factsCodec = message<Facts>({
  * Decodes a partition's metadata row, and raises its format to the one that this version writes.
  * @throws ClusterError `FORMAT_UNSUPPORTED` if only a newer version can read the partition's tables
  */
-export function readFacts(row: Uint8Array, partitionId: number): Facts {
+export function readPartitionMetadata(row: Uint8Array, partitionId: number): PartitionMetadata {
   const { formatVersion } = OWN_RULES;
   const what = `The store of partition ${partitionId}`;
   requireReadable(decode(formatCodec, row), { what, formatVersion });
-  const facts = decode(factsCodec, row);
-  return { ...facts, ...(hasOwnRules(facts) ? OWN_RULES : STORE_FORMAT) };
+  const metadata = decode(partitionMetadataCodec, row);
+  return { ...metadata, ...(hasOwnRules(metadata) ? OWN_RULES : STORE_FORMAT) };
 }
 
 function hasOwnRules({ minReaderVersion }: StoredFormat): boolean {
   return minReaderVersion >= OWN_RULES_SINCE;
 }
 
-export interface FactsKeys {
+export interface MetadataKeys {
   readonly facts: Uint8Array;
   readonly rules: Uint8Array;
 }
 
 /** Reads and writes the metadata row and the rules row of a partition. */
-export class FactsRows {
-  readonly #keys: FactsKeys;
+export class MetadataRows {
+  readonly #keys: MetadataKeys;
   /** The rules in the rules row; undefined while that row does not exist. */
-  #written: Facts["rules"] | undefined;
+  #written: PartitionMetadata["rules"] | undefined;
 
-  constructor(keys: FactsKeys) {
+  constructor(keys: MetadataKeys) {
     this.#keys = keys;
   }
 
   /** @throws ClusterError `FORMAT_UNSUPPORTED` */
-  async read(engine: KeyValueReader, partitionId: number): Promise<Facts> {
+  async read(engine: KeyValueReader, partitionId: number): Promise<PartitionMetadata> {
     const row = await engine.get(this.#keys.facts);
-    if (row === undefined) return INITIAL_FACTS;
-    const facts = readFacts(row, partitionId);
-    if (!hasOwnRules(facts)) return facts;
+    if (row === undefined) return INITIAL_METADATA;
+    const metadata = readPartitionMetadata(row, partitionId);
+    if (!hasOwnRules(metadata)) return metadata;
     const rules = await engine.get(this.#keys.rules);
     this.#written = rules === undefined ? [] : decode(rulesCodec, rules).rules;
-    return { ...facts, rules: this.#written };
+    return { ...metadata, rules: this.#written };
   }
 
   /** @param mayOwn whether the rules may get a separate row; once they have one, they keep it */
-  write(batch: WriteBatch, facts: Facts, mayOwn: boolean): void {
+  write(batch: WriteBatch, metadata: PartitionMetadata, mayOwn: boolean): void {
     if (!mayOwn && this.#written === undefined) {
-      batch.put(this.#keys.facts, encodeShared(factsCodec, facts));
+      batch.put(this.#keys.facts, encodeShared(partitionMetadataCodec, metadata));
       return;
     }
-    const { rules } = facts;
+    const { rules } = metadata;
     if (rules !== this.#written) batch.put(this.#keys.rules, encodeShared(rulesCodec, { rules }));
     this.#written = rules;
-    batch.put(this.#keys.facts, encodeShared(factsCodec, { ...facts, rules: [], ...OWN_RULES }));
+    batch.put(
+      this.#keys.facts,
+      encodeShared(partitionMetadataCodec, { ...metadata, rules: [], ...OWN_RULES }),
+    );
   }
 }
 
@@ -135,26 +138,29 @@ export class FactsRows {
  * Converts a metadata row to the format with separate rules. Also returns the rules row, if the
  * rules were inline.
  */
-export function withOwnRules(row: Uint8Array): readonly Uint8Array[] {
-  const facts = decode(factsCodec, row);
-  if (hasOwnRules(facts)) return [encode(factsCodec, { ...facts, ...OWN_RULES })];
-  const { rules } = facts;
-  return [encode(factsCodec, { ...facts, rules: [], ...OWN_RULES }), encode(rulesCodec, { rules })];
+export function withSeparateRules(row: Uint8Array): readonly Uint8Array[] {
+  const metadata = decode(partitionMetadataCodec, row);
+  if (hasOwnRules(metadata)) return [encode(partitionMetadataCodec, { ...metadata, ...OWN_RULES })];
+  const { rules } = metadata;
+  return [
+    encode(partitionMetadataCodec, { ...metadata, rules: [], ...OWN_RULES }),
+    encode(rulesCodec, { rules }),
+  ];
 }
 
 /** Converts a metadata row to the format with the rules inline. */
-export function withRules(row: Uint8Array, ownRow: Uint8Array | undefined): Uint8Array {
-  const facts = decode(factsCodec, row);
-  const { formatVersion, minReaderVersion } = facts;
+export function withInlineRules(row: Uint8Array, ownRow: Uint8Array | undefined): Uint8Array {
+  const metadata = decode(partitionMetadataCodec, row);
+  const { formatVersion, minReaderVersion } = metadata;
   const isKnown = formatVersion === minReaderVersion && formatVersion <= OWN_RULES.formatVersion;
   // Leave a damaged row unchanged, so that it does not look intact.
-  if (ownRow === undefined || !hasOwnRules(facts) || !isKnown) return row;
+  if (ownRow === undefined || !hasOwnRules(metadata) || !isKnown) return row;
   const { rules } = decode(rulesCodec, ownRow);
-  return encode(factsCodec, { ...facts, rules, ...STORE_FORMAT });
+  return encode(partitionMetadataCodec, { ...metadata, rules, ...STORE_FORMAT });
 }
 
 /** The metadata of a partition that has applied nothing. */
-export const INITIAL_FACTS: Facts = {
+export const INITIAL_METADATA: PartitionMetadata = {
   appliedIndex: 0,
   sequence: 0,
   outboxSequence: 0,

@@ -1,14 +1,14 @@
 import { limitWaiterCodec } from "#core/records/row-codec";
 import { splitCost } from "#core/state-machine/flow-control/home/lane-names";
 import { type FlowTables, LimitQueue, type LimitWaiter } from "#core/state-machine/index";
-import type { CurrentFacts } from "./current-facts.ts";
+import type { CurrentMetadata } from "./current-facts.ts";
 import { ResidentTable } from "./resident-table.ts";
-import { BY_TEXT, NUMBERS, type RowLayout, valuesOf } from "./row-layout.ts";
+import { BY_TEXT, NUMBER_VALUES, type RowLayout, valuesOf } from "./row-layout.ts";
 import type { TableContext } from "./table-registry.ts";
 import type { UndoLog } from "./undo-log.ts";
 
 /** The number of slots in use, keyed by path. */
-export const SLOTS: RowLayout<string, number> = { table: "slots", ...BY_TEXT, ...NUMBERS };
+export const SLOTS: RowLayout<string, number> = { table: "slots", ...BY_TEXT, ...NUMBER_VALUES };
 
 /** Keyed by `scope/sequence`. */
 const WAITERS: RowLayout<string, LimitWaiter> = {
@@ -25,7 +25,7 @@ export class FlowRows implements FlowTables {
   readonly #costed = new Map<string, readonly string[]>();
   readonly #queue = new LimitQueue();
   readonly #undo: UndoLog;
-  readonly #facts: CurrentFacts;
+  readonly #metadata: CurrentMetadata;
 
   constructor(context: TableContext) {
     const enqueue = (name: string, waiter?: LimitWaiter, before?: LimitWaiter): void => {
@@ -36,7 +36,7 @@ export class FlowRows implements FlowTables {
     this.#slots = context.tables.add(new ResidentTable(SLOTS, context, { onSet }));
     this.#waiters = context.tables.add(new ResidentTable(WAITERS, context, { onSet: enqueue }));
     this.#undo = context.undo;
-    this.#facts = context.facts;
+    this.#metadata = context.metadata;
   }
 
   slotsInUse(path: string): number {
@@ -92,7 +92,7 @@ export class FlowRows implements FlowTables {
   }
 
   addWaiter(scope: string, waiter: LimitWaiter): void {
-    this.#facts.assertNewest(waiter.sequence);
+    this.#metadata.assertNewest(waiter.sequence);
     this.#waiters.set(`${scope}/${waiter.sequence}`, waiter);
   }
 

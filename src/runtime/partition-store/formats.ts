@@ -21,7 +21,7 @@ import type { RowFollower, RowFormat } from "./row-table.ts";
  * The row of a keyed instance. An instance without this row has no lock, no state, no promises and
  * no calls in groups, so one read is enough to detect a key that was never used.
  */
-export interface InstanceFacts {
+export interface InstanceMetadata {
   /** Invocation that holds the lock. */
   readonly owner: InvocationId | undefined;
   /** True if the instance may have stored state or promises. */
@@ -35,7 +35,7 @@ export interface InstanceFacts {
   readonly hasInbox: boolean | undefined;
 }
 
-type StoredInstance = Omit<InstanceFacts, "hasInbox">;
+type StoredInstance = Omit<InstanceMetadata, "hasInbox">;
 
 const storedInstanceCodec = message<StoredInstance>({
   owner: optional(1, invocationIdCodec),
@@ -47,7 +47,7 @@ const storedInstanceCodec = message<StoredInstance>({
 /** @param takeJournal returns the entries to store in the row of an ended invocation */
 export function invocationFormat(
   partitionId: number,
-  { invocations: room }: CacheBudgets,
+  { invocations: budget }: CacheBudgets,
   {
     follower,
     takeJournal,
@@ -61,7 +61,7 @@ export function invocationFormat(
   return {
     follower,
     assert: rowAssertion(partitionId, "invocation"),
-    room,
+    budget,
     key: (name) => invocationKey(prefix, name as InvocationId),
     encode: (value, name) => {
       const entries = value.kind === "completed" ? takeJournal(name as InvocationId) : undefined;
@@ -80,14 +80,14 @@ export function invocationFormat(
 
 export function instanceFormat(
   partitionId: number,
-  { instances: room }: CacheBudgets,
-  follower: RowFollower<InstanceFacts>,
-): RowFormat<InstanceFacts> {
+  { instances: budget }: CacheBudgets,
+  follower: RowFollower<InstanceMetadata>,
+): RowFormat<InstanceMetadata> {
   const prefix = tablePrefix(partitionId, TABLES.instance);
   return {
     follower,
     assert: rowAssertion(partitionId, "instance"),
-    room,
+    budget,
     key: (name) => instancePrefix(prefix, name),
     encode: (value) => encodeShared(storedInstanceCodec, value),
     decode: (bytes) => ({ ...decodeInstance(bytes), hasInbox: undefined }),
@@ -106,12 +106,12 @@ export function decodeInstance(bytes: Uint8Array): StoredInstance {
 
 export function inboxFormat(
   partitionId: number,
-  { groups: room }: CacheBudgets,
+  { groups: budget }: CacheBudgets,
 ): QueueFormat<InboxItem> {
   const table = tablePrefix(partitionId, TABLES.inbox);
   return {
     assert: rowAssertion(partitionId, "inbox"),
-    room,
+    budget,
     prefix: (instance) => instancePrefix(table, instance),
     encode: (value) => encodeShared(inboxItemCodec, value),
     decode: (bytes) => decode(inboxItemCodec, bytes),
@@ -120,12 +120,12 @@ export function inboxFormat(
 
 export function stateFormat(
   partitionId: number,
-  { groups: room }: CacheBudgets,
+  { groups: budget }: CacheBudgets,
 ): GroupFormat<Uint8Array> {
   const table = tablePrefix(partitionId, TABLES.state);
   return {
     assert: rowAssertion(partitionId, "state"),
-    room,
+    budget,
     weigh: (value) => value.length,
     prefix: (instance) => instancePrefix(table, instance),
     encode: (value) => value,
@@ -137,12 +137,12 @@ const LISTENER_WEIGHT = 100;
 
 export function promiseFormat(
   partitionId: number,
-  { groups: room }: CacheBudgets,
+  { groups: budget }: CacheBudgets,
 ): GroupFormat<PromiseStatus> {
   const table = tablePrefix(partitionId, TABLES.promise);
   return {
     assert: rowAssertion(partitionId, "promise"),
-    room,
+    budget,
     weigh: ({ result, listeners }) =>
       listeners.length * LISTENER_WEIGHT + (result?.kind === "success" ? result.value.length : 0),
     prefix: (instance) => instancePrefix(table, instance),

@@ -38,7 +38,7 @@ export class CacheBudget {
  * be able to load them one by one.
  */
 export class GenerationalCache<V> {
-  readonly #room: CacheBudget;
+  readonly #budget: CacheBudget;
   readonly #weigh: (value: V) => number;
   #young = new ChurningMap<string, V>();
   #old = new ChurningMap<string, V>();
@@ -47,10 +47,10 @@ export class GenerationalCache<V> {
   #recentKey: string | undefined;
   #recentValue: V | undefined;
 
-  constructor(room: CacheBudget, weigh: (value: V) => number) {
-    this.#room = room;
+  constructor(budget: CacheBudget, weigh: (value: V) => number) {
+    this.#budget = budget;
     this.#weigh = weigh;
-    this.#generation = room.turn();
+    this.#generation = budget.turn();
   }
 
   get(key: string): V | undefined {
@@ -79,7 +79,7 @@ export class GenerationalCache<V> {
    * If a generation has ended, drops the entries that were not used during it, and returns true.
    */
   trim(): boolean {
-    if (this.#room.turn() === this.#generation) return false;
+    if (this.#budget.turn() === this.#generation) return false;
     // Advance by one generation only, so that the caller can keep its unwritten rows.
     this.#generation++;
     this.#old = this.#young;
@@ -102,6 +102,6 @@ export class GenerationalCache<V> {
 
   /** Counts growth of a value that is changed in place, so that the bound holds. */
   grow(weight: number): void {
-    this.#room.add(weight, this.#generation);
+    this.#budget.add(weight, this.#generation);
   }
 }

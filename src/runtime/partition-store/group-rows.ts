@@ -21,7 +21,7 @@ export function groupRows({ partitionId, reader, undo, tables }: TableContext): 
   const prefix = prefixOf(GROUPS, partitionId);
   const format: RowFormat<Group> = {
     assert: rowAssertion(partitionId, "group"),
-    room: new CacheBudget(CACHED_MAX),
+    budget: new CacheBudget(CACHED_MAX),
     key: (name) => GROUPS.key(prefix, name as InvocationId),
     encode: GROUPS.encode,
     decode: GROUPS.decode,

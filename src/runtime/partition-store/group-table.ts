@@ -4,12 +4,12 @@ import { concat, keyAfter, prefixEnd, readTextKey, textKey } from "./keys.ts";
 import { MissSignal } from "./miss.ts";
 import type { RowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
-import { type Held, NEWLY_HELD, WriteBehindCache } from "./write-behind-cache.ts";
+import { type CachedUnit, NEW_UNIT_FLAGS, WriteBehindCache } from "./write-behind-cache.ts";
 
 /** The key layout, codec and cache budget of one `GroupTable`. */
 export interface GroupFormat<V> {
   readonly assert: RowAssertion;
-  readonly room: CacheBudget;
+  readonly budget: CacheBudget;
   weigh(value: V): number;
   /** Returns the prefix of all keys of one group. */
   prefix(parent: string): Uint8Array;
@@ -17,7 +17,7 @@ export interface GroupFormat<V> {
   decode(bytes: Uint8Array): V;
 }
 
-interface Group<V> extends Held {
+interface Group<V> extends CachedUnit {
   /** The prefix of the rows' keys, computed on first use. */
   prefix: Uint8Array | undefined;
   /**
@@ -70,7 +70,7 @@ export class GroupTable<V> {
     this.#format = format;
     this.#reader = reader;
     this.#undo = undo;
-    this.#cache = new WriteBehindCache(format.room, format.assert);
+    this.#cache = new WriteBehindCache(format.budget, format.assert);
   }
 
   trim(): void {
@@ -171,7 +171,7 @@ export class GroupTable<V> {
 
   #add(parent: string): Group<V> {
     return this.#cache.add({
-      ...NEWLY_HELD,
+      ...NEW_UNIT_FLAGS,
       name: parent,
       weight: GROUP_WEIGHT,
       prefix: undefined,

@@ -3,7 +3,7 @@ import { crc32 } from "node:zlib";
 import { WireFormatError } from "#base/byte-reader";
 
 /** Kinds of blocks; numbers are never reused. */
-export const BLOCKS = {
+export const IMAGE_BLOCK_KINDS = {
   head: 1,
   rows: 2,
   end: 3,
@@ -17,7 +17,7 @@ export const BLOCKS = {
 
 const BLOCK_HEAD_BYTES = 9;
 
-export interface Block {
+export interface ImageBlock {
   readonly kind: number;
   readonly body: Uint8Array;
   /** The whole encoded block, including its header. */
@@ -27,7 +27,7 @@ export interface Block {
 /** Reassembles blocks from chunks, whose boundaries may be anywhere. */
 export async function* readBlocks(
   chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
-): AsyncGenerator<Block> {
+): AsyncGenerator<ImageBlock> {
   let parts: Uint8Array[] = [];
   let length = 0;
   let needed = BLOCK_HEAD_BYTES;
@@ -48,7 +48,7 @@ export async function* readBlocks(
   if (length > 0) throw new WireFormatError("A partition image ends within a block");
 }
 
-function readBlock(block: Uint8Array): Block {
+function readBlock(block: Uint8Array): ImageBlock {
   const body = block.subarray(BLOCK_HEAD_BYTES);
   const view = new DataView(block.buffer, block.byteOffset);
   if (view.getUint32(5) !== crc32(body)) throw new WireFormatError("A partition image is damaged");

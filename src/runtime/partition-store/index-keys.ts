@@ -31,7 +31,7 @@ export function encodeValue(value: IndexValue): string {
   if (value === null) return TAGS.null;
   if (value === UNREADABLE_INDEX_VALUE) return UNREADABLE_VALUE;
   if (typeof value === "boolean") return TAGS.boolean + (value ? "\x01" : "\0");
-  if (typeof value === "string") return encodeStart(value) + END_OF_TEXT;
+  if (typeof value === "string") return encodeTextPrefix(value) + END_OF_TEXT;
   const bytes = Buffer.allocUnsafe(8);
   bytes.writeDoubleBE(value);
   if (value >= 0) bytes[0] = (bytes[0] as number) ^ 0x80;
@@ -40,14 +40,14 @@ export function encodeValue(value: IndexValue): string {
 }
 
 /** Returns the common prefix of the encodings of all texts that start with `text`. */
-export function encodeStart(text: string): string {
+export function encodeTextPrefix(text: string): string {
   return TAGS.string + asBytes(text).replaceAll("\0", "\0\x01");
 }
 
 /**
  * Returns the first string after all strings with the prefix `start`, which must begin with a tag.
  */
-export function behind(start: string): string {
+export function afterPrefix(start: string): string {
   const kept = start.replace(/\xff+$/, "");
   return kept.slice(0, -1) + String.fromCharCode(kept.charCodeAt(kept.length - 1) + 1);
 }

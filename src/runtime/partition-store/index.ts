@@ -5,14 +5,14 @@
  * and flushes.
  */
 
-export { type CacheBudgets, cacheRooms } from "./cache-budgets.ts";
+export { type CacheBudgets, createCacheBudgets } from "./cache-budgets.ts";
 export { ChangeNotes, type NotedState } from "./change-notes.ts";
 export type { ChangeRows } from "./change-rows.ts";
 export { encodeEndedRow, entriesIn, hasEntries } from "./ended-rows.ts";
 export type { Cut } from "./facts.ts";
 export { CacheBudget } from "./generational-cache.ts";
-export { BLOCKS, type Block, blockOf, readBlocks } from "./image-blocks.ts";
-export { entriesOfRun, RunPageSizes, runOf, type StoredRun } from "./journal-runs.ts";
+export { blockOf, IMAGE_BLOCK_KINDS, type ImageBlock, readBlocks } from "./image-blocks.ts";
+export { entriesOfRun, RunPageSizes, runOf, type StoredJournalRun } from "./journal-runs.ts";
 export { instancePartitionKey, partitionRange } from "./keys.ts";
 export { preparePartition, wipePartition } from "./marker.ts";
 export { partitionDigest } from "./partition-digest.ts";

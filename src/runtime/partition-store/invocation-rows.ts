@@ -1,7 +1,7 @@
 import type { InvocationId, InvocationResult, InvocationStatus } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import type { InvocationTable } from "#core/state-machine/index";
-import type { CurrentFacts } from "./current-facts.ts";
+import type { CurrentMetadata } from "./current-facts.ts";
 import { invocationFormat } from "./formats.ts";
 import { JournalRows } from "./journal-rows.ts";
 import { StatusCount } from "./retained-count.ts";
@@ -21,22 +21,22 @@ export class InvocationRows implements InvocationTable {
   readonly retained = new StatusCount("completed");
   readonly paused = new StatusCount("paused");
   readonly #statuses: RowTable<InvocationStatus>;
-  readonly #facts: CurrentFacts;
+  readonly #metadata: CurrentMetadata;
   readonly #observers: RecordObservers;
 
   constructor(context: TableContext, options: PartitionStoreOptions, observers: RecordObservers) {
-    const { partitionId, reader, rooms, undo, tables } = context;
+    const { partitionId, reader, budgets, undo, tables } = context;
     const takeJournal = (id: InvocationId) =>
       allows(options.format(), "ended-journals") ? this.journals.takeShort(id) : undefined;
     const { follower } = options;
-    const format = invocationFormat(partitionId, rooms, { follower, takeJournal });
+    const format = invocationFormat(partitionId, budgets, { follower, takeJournal });
     // A flush must collect the statuses first, since they take short journals into their own rows.
     this.#statuses = tables.add(new RowTable(format, reader, undo));
     this.journals = new JournalRows(context, observers, (id) => {
       const status = this.getIfStored(id);
       return status?.kind === "invoked" && status.journal.length === 1;
     });
-    this.#facts = context.facts;
+    this.#metadata = context.metadata;
     this.#observers = observers;
   }
 
@@ -74,11 +74,11 @@ export class InvocationRows implements InvocationTable {
   }
 
   purgedUpToMs(): number | undefined {
-    return this.#facts.row.purgedUpToMs;
+    return this.#metadata.row.purgedUpToMs;
   }
 
   notePurge(createdAtMs: number): void {
-    this.#facts.change({ purgedUpToMs: Math.max(createdAtMs, this.purgedUpToMs() ?? 0) });
+    this.#metadata.change({ purgedUpToMs: Math.max(createdAtMs, this.purgedUpToMs() ?? 0) });
   }
 
   /** Loads the statuses that are not in memory, with one read. */

@@ -17,14 +17,14 @@ export class JournalRows extends JournalTable implements JournalTables {
     observers: RecordObservers,
     hasInputAlone: (id: InvocationId) => boolean,
   ) {
-    const { partitionId, reader, rooms, undo, tables } = context;
+    const { partitionId, reader, budgets, undo, tables } = context;
     super(tablePrefixes(partitionId), {
       reader,
       undo,
       assert: rowAssertion(partitionId, "journal"),
       hasInputAlone,
-      room: rooms.journals,
-      entriesRoom: rooms.entries,
+      budget: budgets.journals,
+      entriesBudget: budgets.entries,
     });
     tables.add(this);
     this.#events = tables.add(new EventTable(partitionId, undo));

@@ -18,7 +18,7 @@ import {
 import { PageSize, readRange } from "./large-rows.ts";
 
 /** Consecutive entries of a journal. */
-export interface StoredRun {
+export interface StoredJournalRun {
   /** The 24 bytes of the invocation's id. */
   readonly id: Uint8Array;
   /** Index of the first entry. */
@@ -31,7 +31,7 @@ export interface StoredRun {
 }
 
 /** Selects the journals to read. Without an id and a scope, it selects all. */
-export interface JournalChoice {
+export interface JournalSelection {
   readonly id?: InvocationId | undefined;
   /**
    * Selects the journals with this scope's partition key. Check each run's `scope` for an exact
@@ -53,11 +53,15 @@ export class RunPageSizes {
   readonly statuses = new PageSize(PAGE_ROWS_MAX);
 }
 
-export function entriesOfRun({ chunk }: StoredRun): readonly JournalEntry[] {
+export function entriesOfRun({ chunk }: StoredJournalRun): readonly JournalEntry[] {
   return decode(journalChunkCodec, chunk).entries;
 }
 
-export function runOf(id: Uint8Array, first: number, entries: readonly JournalEntry[]): StoredRun {
+export function runOf(
+  id: Uint8Array,
+  first: number,
+  entries: readonly JournalEntry[],
+): StoredJournalRun {
   return { id, first, count: entries.length, chunk: encodeShared(journalChunkCodec, { entries }) };
 }
 
@@ -65,8 +69,8 @@ export function runOf(id: Uint8Array, first: number, entries: readonly JournalEn
 export async function* readStoredRuns(
   reader: KeyValueReader,
   partitionId: number,
-  { id, scope, withScopes = scope !== undefined, sizes }: JournalChoice,
-): AsyncIterable<readonly StoredRun[]> {
+  { id, scope, withScopes = scope !== undefined, sizes }: JournalSelection,
+): AsyncIterable<readonly StoredJournalRun[]> {
   const statuses = tablePrefix(partitionId, TABLES.invocation);
   let start = tablePrefix(partitionId, TABLES.journal);
   if (id !== undefined) {
@@ -92,17 +96,17 @@ export async function* readStoredRuns(
 /**
  * Statuses per read. It is small because each row costs a request if the leader is on another node.
  */
-const STATUSES_AT_ONCE = 64;
+const STATUSES_PER_READ = 64;
 
 async function addScopes(
   reader: KeyValueReader,
   statuses: Uint8Array,
-  runs: readonly StoredRun[],
-): Promise<readonly StoredRun[]> {
+  runs: readonly StoredJournalRun[],
+): Promise<readonly StoredJournalRun[]> {
   const firsts = runs.filter((run, at) => at === 0 || run.first === 0);
-  const scopes = new Map<StoredRun, string | undefined>();
-  for (let at = 0; at < firsts.length; at += STATUSES_AT_ONCE) {
-    const some = firsts.slice(at, at + STATUSES_AT_ONCE);
+  const scopes = new Map<StoredJournalRun, string | undefined>();
+  for (let at = 0; at < firsts.length; at += STATUSES_PER_READ) {
+    const some = firsts.slice(at, at + STATUSES_PER_READ);
     const rows = await reader.getMany(some.map(({ id }) => concat(statuses, id)));
     for (const [i, run] of some.entries()) scopes.set(run, rows[i] && scopeIn(rows[i]));
   }
@@ -120,8 +124,8 @@ function scopeIn(row: Uint8Array): string | undefined {
 function runsBehindStatuses(
   rows: readonly KeyValueRow[],
   withScopes: boolean,
-): readonly StoredRun[] {
-  const runs: StoredRun[] = [];
+): readonly StoredJournalRun[] {
+  const runs: StoredJournalRun[] = [];
   for (const { key, value } of rows) {
     const end = statusEnd(value);
     if (end >= value.length) continue;
@@ -131,7 +135,7 @@ function runsBehindStatuses(
   return runs;
 }
 
-function runIn(key: Uint8Array, first: number, chunk: Uint8Array): StoredRun {
+function runIn(key: Uint8Array, first: number, chunk: Uint8Array): StoredJournalRun {
   const reader = new ByteReader(chunk);
   let count = 0;
   // Each field of a chunk is an entry.

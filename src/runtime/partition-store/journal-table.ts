@@ -16,9 +16,9 @@ import { type CacheBudget, GenerationalCache } from "./generational-cache.ts";
 import { invocationKey, keyAfter, numberedKey, numberOfKey, prefixEnd } from "./keys.ts";
 import { MissSignal } from "./miss.ts";
 import type { RowAssertion } from "./row-assertion.ts";
-import { type Load, SharedLoads } from "./shared-loads.ts";
+import { type InFlightLoad, SharedLoads } from "./shared-loads.ts";
 import type { UndoLog } from "./undo-log.ts";
-import { type Held, WriteBehindCache } from "./write-behind-cache.ts";
+import { type CachedUnit, WriteBehindCache } from "./write-behind-cache.ts";
 
 const JOURNAL_WEIGHT = 400;
 const NOTIFICATION_WEIGHT = 100;
@@ -49,7 +49,7 @@ const POSSIBLE_ROWS_MAX = 8;
 const NO_NOTIFICATIONS = new Map<NotificationKey, NotificationOutcome>();
 
 /** The cached state of a journal that appending needs. */
-interface Journal extends Held {
+interface Journal extends CachedUnit {
   readonly name: InvocationId;
   notifications: Map<NotificationKey, NotificationOutcome>;
   /** Index of the first entry of each row that the engine holds, or that is being written. */
@@ -103,15 +103,15 @@ export class JournalTable {
     prefixes: Readonly<Record<"journal" | "invocation", Uint8Array>>,
     options: JournalTableOptions,
   ) {
-    const { reader, undo, assert, room, entriesRoom } = options;
+    const { reader, undo, assert, budget, entriesBudget } = options;
     this.#prefix = prefixes.journal;
     this.#invocationPrefix = prefixes.invocation;
     this.#reader = reader;
     this.#undo = undo;
     this.#assert = assert;
     this.#hasInputAlone = options.hasInputAlone;
-    this.#cache = new WriteBehindCache(room, assert);
-    this.#earlier = new GenerationalCache(entriesRoom, ({ weight }) => weight);
+    this.#cache = new WriteBehindCache(budget, assert);
+    this.#earlier = new GenerationalCache(entriesBudget, ({ weight }) => weight);
   }
 
   trim(): void {
@@ -231,7 +231,7 @@ export class JournalTable {
    * Loads a journal. Meanwhile an uncached journal can only be removed or recreated, which
    * overtakes the load.
    */
-  async #load(id: InvocationId, load: Load): Promise<void> {
+  async #load(id: InvocationId, load: InFlightLoad): Promise<void> {
     if (this.isLoaded(id)) return;
     const present = this.#cache.get(id);
     if (present === undefined && (this.#deleted.has(id) || this.#deleting.has(id))) {
@@ -244,7 +244,7 @@ export class JournalTable {
 
   async #loadStored(
     id: InvocationId,
-    { load, present }: { readonly load: Load; readonly present: Journal | undefined },
+    { load, present }: { readonly load: InFlightLoad; readonly present: Journal | undefined },
   ): Promise<void> {
     const stored = await this.#readStored(id);
     if (load.isOvertaken) return;
@@ -389,7 +389,7 @@ function withOwnMemory(entry: JournalEntry): JournalEntry {
 
 function emptyJournal(id: InvocationId): Journal {
   return {
-    // Spreading `NEWLY_HELD` here would make each call slower.
+    // Spreading `NEW_UNIT_FLAGS` here would make each call slower.
     isDirty: false,
     isWriting: false,
     isRemoved: false,
@@ -456,7 +456,7 @@ export interface JournalTableOptions {
   /** True if the status of an invocation is in memory, and says that its journal has one entry. */
   readonly hasInputAlone: (id: InvocationId) => boolean;
   /** The budget for the journal state that appending needs. */
-  readonly room: CacheBudget;
+  readonly budget: CacheBudget;
   /** The budget for entries that are already written. */
-  readonly entriesRoom: CacheBudget;
+  readonly entriesBudget: CacheBudget;
 }

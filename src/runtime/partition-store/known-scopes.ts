@@ -1,7 +1,7 @@
 import { decode, encode, message, repeated, string } from "#base/wire-codec";
 import { splitInstance } from "#core/model/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
-import type { InstanceFacts } from "./formats.ts";
+import type { InstanceMetadata } from "./formats.ts";
 import { scopesKey } from "./keys.ts";
 import type { RowFollower, WrittenRow } from "./row-table.ts";
 import type { StoredTable } from "./table-registry.ts";
@@ -19,7 +19,7 @@ const scopesCodec = message<{ readonly scopes: readonly string[] }>({
  * one by one. The list costs nothing until the first search, which reads all keys once and stores
  * it.
  */
-export class KnownScopes implements RowFollower<InstanceFacts>, StoredTable {
+export class KnownScopes implements RowFollower<InstanceMetadata>, StoredTable {
   readonly #key: Uint8Array;
   #scopes: Set<string> | undefined;
   #reading: Promise<void> | undefined;
@@ -39,7 +39,7 @@ export class KnownScopes implements RowFollower<InstanceFacts>, StoredTable {
     return this.#scopes !== undefined;
   }
 
-  onWritten({ name, value }: WrittenRow<InstanceFacts>): void {
+  onWritten({ name, value }: WrittenRow<InstanceMetadata>): void {
     if (value !== undefined) this.#add(name);
   }
 

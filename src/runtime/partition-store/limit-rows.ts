@@ -76,11 +76,11 @@ class CachedRows<V extends object> implements CachedLimitRows<V> {
     context: TableContext,
     readAhead?: (name: string) => Load,
   ) {
-    const { partitionId, reader, undo, rooms, tables } = context;
+    const { partitionId, reader, undo, budgets, tables } = context;
     const prefix = prefixOf(layout, partitionId);
     const format = {
       assert: rowAssertion(partitionId, layout.table),
-      room: rooms.invocations,
+      budget: budgets.invocations,
       key: (name: string) => layout.key(prefix, name),
       encode: layout.encode,
       decode: layout.decode,
@@ -148,11 +148,11 @@ export class LimitRows implements LimitTables {
    * blocks that it ended.
    */
   #readAhead(root: string): Load {
-    const { ticketNames: places, paths } = upcomingRows(this, root, GRANTS_AHEAD);
+    const { ticketNames: positions, paths } = upcomingRows(this, root, GRANTS_AHEAD);
     return async () => {
       const { table } = this.queued;
-      await Promise.all([table.loadMissing(places), this.meters.table.loadMissing(paths)]);
-      const ids = places
+      await Promise.all([table.loadMissing(positions), this.meters.table.loadMissing(paths)]);
+      const ids = positions
         .flatMap((name) => (table.isLoaded(name) && table.get(name)?.ticket.invocationId) || [])
         .filter(this.#isLocal);
       await Promise.all([this.#invocations.preload(ids), this.claims.table.loadMissing(ids)]);

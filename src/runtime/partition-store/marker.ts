@@ -8,14 +8,14 @@ import { markerKey, noteRange, partitionRange, scopesKey } from "./keys.ts";
  * A log index after which other replicas, which were then lost, may have had more records than this
  * one.
  */
-export interface SetBack {
+export interface ReplicaRollback {
   readonly index: number;
   /** Outbox messages after this index are numbered above this value. */
   readonly sequence: number;
 }
 
 /** Says which replica a partition's tables belong to, and whether they are complete. */
-export interface Marker {
+export interface PartitionMarker {
   /** True while an image is being restored, so that the tables are incomplete. */
   readonly isRestoring: boolean;
   /**
@@ -24,21 +24,21 @@ export interface Marker {
    */
   readonly replicaId: number | undefined;
   /** The rollbacks in that replica's log, by ascending index. */
-  readonly setBacks: readonly SetBack[];
+  readonly rollbacks: readonly ReplicaRollback[];
 }
 
-const setBackCodec = message<SetBack>({ index: field(1, uint), sequence: field(2, uint) });
+const rollbackCodec = message<ReplicaRollback>({ index: field(1, uint), sequence: field(2, uint) });
 
-const markerCodec = message<Marker>({
+const markerCodec = message<PartitionMarker>({
   isRestoring: field(1, bool),
   replicaId: optional(2, uint),
-  setBacks: repeated(3, setBackCodec),
+  rollbacks: repeated(3, rollbackCodec),
 });
 
 export async function readMarker(
   engine: KeyValueEngine,
   partitionId: number,
-): Promise<Marker | undefined> {
+): Promise<PartitionMarker | undefined> {
   const row = await engine.get(markerKey(partitionId));
   return row === undefined ? undefined : decode(markerCodec, row);
 }
@@ -50,14 +50,14 @@ export async function readMarker(
 export async function readWholeMarker(
   engine: KeyValueEngine,
   partitionId: number,
-): Promise<Marker | undefined> {
+): Promise<PartitionMarker | undefined> {
   const marker = await readMarker(engine, partitionId);
   const isWhole = marker?.isRestoring !== true;
   assert(isWhole, `tables are whole when they are opened (partition ${partitionId})`);
   return marker;
 }
 
-export function putMarker(batch: WriteBatch, partitionId: number, marker: Marker): void {
+export function putMarker(batch: WriteBatch, partitionId: number, marker: PartitionMarker): void {
   batch.put(markerKey(partitionId), encode(markerCodec, marker));
 }
 
@@ -82,8 +82,8 @@ export async function preparePartition(
     batch.deleteRange(start, end);
     batch.delete(scopesKey(partitionId));
   }
-  const setBacks = isForeign ? [] : (marker?.setBacks ?? []);
-  putMarker(batch, partitionId, { isRestoring: false, replicaId, setBacks });
+  const rollbacks = isForeign ? [] : (marker?.rollbacks ?? []);
+  putMarker(batch, partitionId, { isRestoring: false, replicaId, rollbacks });
   await engine.write(batch);
   return isUseless;
 }
@@ -102,22 +102,22 @@ export async function wipePartition(engine: KeyValueEngine, partitionId: number)
 }
 
 /** Durably records a rollback of the replica, and returns all rollbacks that still apply. */
-export async function addSetBack(
+export async function addRollback(
   engine: KeyValueEngine,
   partitionId: number,
-  added: SetBack,
+  added: ReplicaRollback,
   writtenIndex: number,
-): Promise<readonly SetBack[]> {
+): Promise<readonly ReplicaRollback[]> {
   const {
     isRestoring = false,
     replicaId,
-    setBacks = [],
+    rollbacks = [],
   } = (await readMarker(engine, partitionId)) ?? {};
   // Drop rollbacks below `writtenIndex`, since the written state already has their new numbers.
-  const counting = setBacks.filter(({ index }) => index >= writtenIndex && index < added.index);
+  const counting = rollbacks.filter(({ index }) => index >= writtenIndex && index < added.index);
   const all = [...counting, added];
   const batch = new WriteBatch();
-  putMarker(batch, partitionId, { isRestoring, replicaId, setBacks: all });
+  putMarker(batch, partitionId, { isRestoring, replicaId, rollbacks: all });
   await engine.write(batch);
   await engine.flush();
   return all;

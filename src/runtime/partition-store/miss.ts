@@ -1,5 +1,5 @@
 /** Data that is not in memory, and has to be loaded before a record can be applied. */
-export interface Missing {
+export interface MissingRows {
   load(): Promise<void>;
 }
 
@@ -8,9 +8,9 @@ export interface Missing {
  * record is undone, the row is loaded, and the record is applied again.
  */
 export class MissSignal {
-  readonly missing: Missing;
+  readonly missing: MissingRows;
 
-  constructor(missing: Missing) {
+  constructor(missing: MissingRows) {
     this.missing = missing;
   }
 }

@@ -7,9 +7,9 @@ import type {
   QueuedInboxItem,
 } from "#core/state-machine/index";
 import type { ObjectTimes } from "#core/state-machine/objects/catalogue";
-import type { CurrentFacts } from "./current-facts.ts";
+import type { CurrentMetadata } from "./current-facts.ts";
 import {
-  type InstanceFacts,
+  type InstanceMetadata,
   inboxFormat,
   instanceFormat,
   promiseFormat,
@@ -23,7 +23,7 @@ import { RowTable } from "./row-table.ts";
 import type { TableContext } from "./table-registry.ts";
 
 const EMPTY_INBOX: ReadonlyMap<number, InboxItem> = new Map();
-const UNUSED: InstanceFacts = {
+const UNUSED: InstanceMetadata = {
   owner: undefined,
   hasRows: false,
   times: undefined,
@@ -34,22 +34,22 @@ const UNUSED: InstanceFacts = {
 /** The locks, inboxes, state and promises of objects and workflows. */
 export class ObjectRows implements ObjectTables {
   readonly scopes: KnownScopes;
-  readonly #facts: CurrentFacts;
+  readonly #metadata: CurrentMetadata;
   readonly #assert: RowAssertion;
-  readonly #instances: RowTable<InstanceFacts>;
+  readonly #instances: RowTable<InstanceMetadata>;
   readonly #inboxes: QueueTable<InboxItem>;
   readonly #states: GroupTable<Uint8Array>;
   readonly #promises: GroupTable<PromiseStatus>;
 
-  constructor({ partitionId, rooms, reader, undo, facts, tables }: TableContext) {
-    this.#facts = facts;
+  constructor({ partitionId, budgets, reader, undo, metadata, tables }: TableContext) {
+    this.#metadata = metadata;
     this.#assert = rowAssertion(partitionId, "instance");
     this.scopes = new KnownScopes(partitionId);
-    const instances = instanceFormat(partitionId, rooms, this.scopes);
+    const instances = instanceFormat(partitionId, budgets, this.scopes);
     this.#instances = tables.add(new RowTable(instances, reader, undo));
-    this.#inboxes = tables.add(new QueueTable(inboxFormat(partitionId, rooms), reader, undo));
-    this.#states = tables.add(new GroupTable(stateFormat(partitionId, rooms), reader, undo));
-    this.#promises = tables.add(new GroupTable(promiseFormat(partitionId, rooms), reader, undo));
+    this.#inboxes = tables.add(new QueueTable(inboxFormat(partitionId, budgets), reader, undo));
+    this.#states = tables.add(new GroupTable(stateFormat(partitionId, budgets), reader, undo));
+    this.#promises = tables.add(new GroupTable(promiseFormat(partitionId, budgets), reader, undo));
     // A flush must collect the scopes after the instances, which may add to them.
     tables.add(this.scopes);
   }
@@ -87,9 +87,10 @@ export class ObjectRows implements ObjectTables {
     this.#putOrDelete(instance, { ...(this.#instances.get(instance) ?? UNUSED), grouped });
   }
 
-  #putOrDelete(instance: string, facts: InstanceFacts): void {
-    const isUsed = facts.hasRows || facts.owner !== undefined || facts.grouped !== undefined;
-    if (isUsed) this.#instances.put(instance, facts);
+  #putOrDelete(instance: string, metadata: InstanceMetadata): void {
+    const isUsed =
+      metadata.hasRows || metadata.owner !== undefined || metadata.grouped !== undefined;
+    if (isUsed) this.#instances.put(instance, metadata);
     else this.#instances.delete(instance);
   }
 
@@ -104,9 +105,9 @@ export class ObjectRows implements ObjectTables {
 
   /** Records in the instance's row that it has state or promises. */
   #noteRows(instance: string): void {
-    const facts = this.#instances.get(instance);
-    if (facts?.hasRows !== true) {
-      const { owner, grouped, hasInbox } = facts ?? UNUSED;
+    const metadata = this.#instances.get(instance);
+    if (metadata?.hasRows !== true) {
+      const { owner, grouped, hasInbox } = metadata ?? UNUSED;
       this.#instances.put(instance, { owner, hasRows: true, times: undefined, grouped, hasInbox });
     }
   }
@@ -116,10 +117,10 @@ export class ObjectRows implements ObjectTables {
    * store.
    */
   #forgetRows(instance: string): void {
-    const facts = this.#instances.get(instance);
-    if (facts?.hasRows !== true) return;
+    const metadata = this.#instances.get(instance);
+    if (metadata?.hasRows !== true) return;
     if (!this.#states.isEmpty(instance) || !this.#promises.isEmpty(instance)) return;
-    this.#putOrDelete(instance, { ...facts, hasRows: false, times: undefined });
+    this.#putOrDelete(instance, { ...metadata, hasRows: false, times: undefined });
   }
 
   /** Marks an instance without rows as empty in a table, which saves a read. */
@@ -144,12 +145,16 @@ export class ObjectRows implements ObjectTables {
   }
 
   addInboxItem(instance: string, sequence: number, item: InboxItem): void {
-    this.#facts.assertNewest(sequence);
-    const facts = this.#instances.get(instance);
-    this.#assert(facts?.owner !== undefined, "who waits for a key waits for its owner", instance);
-    if (facts?.hasInbox === false) {
+    this.#metadata.assertNewest(sequence);
+    const metadata = this.#instances.get(instance);
+    this.#assert(
+      metadata?.owner !== undefined,
+      "who waits for a key waits for its owner",
+      instance,
+    );
+    if (metadata?.hasInbox === false) {
       this.#inboxes.markEmpty(instance);
-      this.#instances.put(instance, { ...facts, hasInbox: true });
+      this.#instances.put(instance, { ...metadata, hasInbox: true });
     }
     this.#inboxes.add(instance, sequence, item);
   }
@@ -199,8 +204,8 @@ export class ObjectRows implements ObjectTables {
   }
 
   setTimes(instance: string, times: ObjectTimes | undefined): void {
-    const facts = this.#instances.get(instance);
-    if (facts?.hasRows === true) this.#instances.put(instance, { ...facts, times });
+    const metadata = this.#instances.get(instance);
+    if (metadata?.hasRows === true) this.#instances.put(instance, { ...metadata, times });
   }
 
   release(instance: string): void {

@@ -1,7 +1,7 @@
 import { outboxMessageCodec } from "#core/records/row-codec";
 import type { OutboxMessage, OutboxTable } from "#core/state-machine/index";
-import type { CurrentFacts } from "./current-facts.ts";
-import type { Facts } from "./facts.ts";
+import type { CurrentMetadata } from "./current-facts.ts";
+import type { PartitionMetadata } from "./facts.ts";
 import { type RowAssertion, rowAssertion } from "./row-assertion.ts";
 import { BY_NUMBER, prefixOf, type RowLayout, valuesOf } from "./row-layout.ts";
 import type { TableContext } from "./table-registry.ts";
@@ -20,35 +20,35 @@ const REMOVED_ONE_BY_ONE_MAX = 1_024;
 export class OutboxRows implements OutboxTable {
   readonly #rows: WriteOnlyTable;
   readonly #prefix: Uint8Array;
-  readonly #facts: CurrentFacts;
+  readonly #metadata: CurrentMetadata;
   readonly #assert: RowAssertion;
 
-  constructor({ partitionId, undo, facts, tables }: TableContext) {
+  constructor({ partitionId, undo, metadata, tables }: TableContext) {
     this.#rows = tables.add(new WriteOnlyTable(undo, rowAssertion(partitionId, "outbox")));
     this.#prefix = prefixOf(OUTBOX, partitionId);
-    this.#facts = facts;
+    this.#metadata = metadata;
     this.#assert = rowAssertion(partitionId, "sequence");
   }
 
   /** The numbers of the last message, and of the last one that is known to have arrived. */
-  get numbers(): Pick<Facts, "outboxSequence" | "outboxTruncatedTo"> {
-    return this.#facts.row;
+  get numbers(): Pick<PartitionMetadata, "outboxSequence" | "outboxTruncatedTo"> {
+    return this.#metadata.row;
   }
 
   add(outgoing: OutboxMessage): number {
-    const sequence = this.#facts.row.outboxSequence + 1;
-    this.#facts.change({ outboxSequence: sequence });
+    const sequence = this.#metadata.row.outboxSequence + 1;
+    this.#metadata.change({ outboxSequence: sequence });
     const key = () => OUTBOX.key(this.#prefix, sequence);
     this.#rows.add(`${sequence}`, key, () => OUTBOX.encode(outgoing));
     return sequence;
   }
 
   truncate(upTo: number): void {
-    const { outboxSequence, outboxTruncatedTo: before } = this.#facts.row;
+    const { outboxSequence, outboxTruncatedTo: before } = this.#metadata.row;
     this.#assert(upTo <= outboxSequence, "only what was sent can have arrived", upTo);
     if (upTo <= before) return;
     this.#remove(before + 1, upTo);
-    this.#facts.change({ outboxTruncatedTo: upTo });
+    this.#metadata.change({ outboxTruncatedTo: upTo });
   }
 
   #remove(first: number, last: number): void {

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { ByteWriter } from "#base/byte-writer";
 import type { KeyValueReader } from "#engine";
 import { readJournals, statusIn } from "./ended-rows.ts";
-import { withRules } from "./facts.ts";
+import { withInlineRules } from "./facts.ts";
 import {
   concat,
   partitionRange,
@@ -38,8 +38,8 @@ export async function partitionDigest(
   for await (const { key, value } of reader.iterate({ start, end: journals })) {
     // Hash the rules as if inline: replicas move them to a separate row at different times, and
     // older versions never do.
-    const isFacts = key[TABLE_PREFIX_BYTES - 1] === TABLES.facts;
-    const shown = isFacts ? withRules(value, await reader.get(rulesKey)) : statusIn(value);
+    const isMetadata = key[TABLE_PREFIX_BYTES - 1] === TABLES.facts;
+    const shown = isMetadata ? withInlineRules(value, await reader.get(rulesKey)) : statusIn(value);
     hash.add(key, shown);
     if (++count % ROWS_PER_STEP === 0) await pause();
   }

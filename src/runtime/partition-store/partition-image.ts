@@ -11,12 +11,12 @@ import { ByteReader, WireFormatError } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
 import { decode, encode } from "#base/wire-codec";
 import type { KeyValueEngine, KeyValueSnapshot } from "#engine";
-import { type Facts, factsCodec, INITIAL_FACTS } from "./facts.ts";
-import { BLOCKS, type Block, blockOf, readBlocks } from "./image-blocks.ts";
+import { INITIAL_METADATA, type PartitionMetadata, partitionMetadataCodec } from "./facts.ts";
+import { blockOf, IMAGE_BLOCK_KINDS, type ImageBlock, readBlocks } from "./image-blocks.ts";
 import { partitionRange, TABLES, tablePrefix } from "./keys.ts";
 import { sequenceAfterLoss } from "./set-backs.ts";
 
-const { head: HEAD, rows: ROWS, end: END } = BLOCKS;
+const { head: HEAD, rows: ROWS, end: END } = IMAGE_BLOCK_KINDS;
 const FORMAT = "stet-partition-1";
 /** Bytes of rows after which a block ends; one row may be larger. */
 const BLOCK_BYTES = 128 * 1024;
@@ -47,8 +47,9 @@ export class PartitionImage {
   static async take(engine: KeyValueEngine, partitionId: number): Promise<PartitionImage> {
     const snapshot = engine.snapshot();
     try {
-      const facts = await snapshot.get(tablePrefix(partitionId, TABLES.facts));
-      const index = facts === undefined ? 0 : decode(factsCodec, facts).appliedIndex;
+      const metadata = await snapshot.get(tablePrefix(partitionId, TABLES.facts));
+      const index =
+        metadata === undefined ? 0 : decode(partitionMetadataCodec, metadata).appliedIndex;
       return new PartitionImage(snapshot, partitionId, index);
     } catch (error) {
       await snapshot.release();
@@ -125,7 +126,7 @@ export async function countRows(chunks: AsyncIterable<Uint8Array>, index: number
  * @throws WireFormatError when the image is damaged, ends early, or is of another index
  */
 export async function* readRows(
-  blocks: AsyncIterable<Block>,
+  blocks: AsyncIterable<ImageBlock>,
   index: number,
 ): AsyncGenerator<ReadBlock> {
   let rowCount = 0;
@@ -179,7 +180,7 @@ export async function* emptyImageAfterLoss(
   yield headOf(index);
   const outboxSequence = sequenceAfterLoss(0, timeMs);
   const writer = new ByteWriter();
-  writeFacts(writer, { ...INITIAL_FACTS, appliedIndex: index, outboxSequence });
+  writeMetadata(writer, { ...INITIAL_METADATA, appliedIndex: index, outboxSequence });
   yield blockOf(ROWS, writer.finish());
   writer.writeVarint(1);
   yield blockOf(END, writer.finish());
@@ -190,17 +191,17 @@ function rowsAfterLoss(rows: Uint8Array, timeMs: number): Uint8Array {
   const reader = new ByteReader(rows);
   const [table] = reader.readBytes();
   assert(table === TABLES.facts, "an image begins with the facts of its partition");
-  const facts = decode(factsCodec, reader.readBytes());
+  const metadata = decode(partitionMetadataCodec, reader.readBytes());
   const writer = new ByteWriter(rows.length + MORE_BYTES);
-  const outboxSequence = sequenceAfterLoss(facts.outboxSequence, timeMs);
-  writeFacts(writer, { ...facts, outboxSequence });
+  const outboxSequence = sequenceAfterLoss(metadata.outboxSequence, timeMs);
+  writeMetadata(writer, { ...metadata, outboxSequence });
   writer.writeRaw(rows.subarray(reader.position));
   return writer.finish();
 }
 
-function writeFacts(writer: ByteWriter, facts: Facts): void {
+function writeMetadata(writer: ByteWriter, metadata: PartitionMetadata): void {
   writer.writeBytes(Uint8Array.of(TABLES.facts));
-  writer.writeBytes(encode(factsCodec, facts));
+  writer.writeBytes(encode(partitionMetadataCodec, metadata));
 }
 
 function headOf(index: number): Uint8Array {

@@ -5,16 +5,16 @@ import type { WriteBatch } from "#engine";
 import { AuditRows } from "./audit-rows.ts";
 import { CatalogueRows } from "./catalogue-rows.ts";
 import { ChangeRows } from "./change-rows.ts";
-import { CurrentFacts } from "./current-facts.ts";
+import { CurrentMetadata } from "./current-facts.ts";
 import { EndedRequests } from "./ended-requests.ts";
-import { type Cut, FactsRows } from "./facts.ts";
+import { type Cut, MetadataRows } from "./facts.ts";
 import { FlowRows } from "./flow-rows.ts";
 import { groupRows } from "./group-rows.ts";
 import { InvocationRows } from "./invocation-rows.ts";
 import type { JournalRows } from "./journal-rows.ts";
 import { tablePrefixes } from "./keys.ts";
 import { LimitRows } from "./limit-rows.ts";
-import { type Missing, MissSignal } from "./miss.ts";
+import { type MissingRows, MissSignal } from "./miss.ts";
 import { ObjectRows } from "./object-rows.ts";
 import { OutboxRows } from "./outbox-rows.ts";
 import { ReplicaReader } from "./replica-reader.ts";
@@ -23,7 +23,7 @@ import { type RowAssertion, rowAssertion } from "./row-assertion.ts";
 import { PartitionTables } from "./scans.ts";
 import { ScheduleRows } from "./schedule-rows.ts";
 import { DeliveryRows, producerRows } from "./sender-rows.ts";
-import { SetBacks } from "./set-backs.ts";
+import { ReplicaRollbacks } from "./set-backs.ts";
 import { SinkPageRows } from "./sink-page-rows.ts";
 import type { PartitionStoreOptions } from "./store-options.ts";
 import { StreamRows } from "./stream-rows.ts";
@@ -80,9 +80,9 @@ export class PartitionStore implements PartitionState, RecordObservers {
   readonly #assert: RowAssertion;
   readonly #undo = new UndoLog();
   readonly #tables = new TableRegistry();
-  readonly #facts: CurrentFacts;
-  readonly #factsRows: FactsRows;
-  readonly #setBacks: SetBacks;
+  readonly #metadata: CurrentMetadata;
+  readonly #metadataRows: MetadataRows;
+  readonly #rollbacks: ReplicaRollbacks;
   /** The applied index in the batch that is being written; undefined between writes. */
   #collectedIndex: number | undefined;
   /** Kept outside the metadata row until a flush, since every record changes it. */
@@ -99,20 +99,20 @@ export class PartitionStore implements PartitionState, RecordObservers {
   }
 
   private constructor(options: PartitionStoreOptions) {
-    const { engine, partitionId, rooms } = options;
+    const { engine, partitionId, budgets } = options;
     this.partitionId = partitionId;
     this.#options = options;
     this.reader = new ReplicaReader(engine, partitionId);
     this.#assert = rowAssertion(partitionId, "record");
-    this.#facts = new CurrentFacts(partitionId, this.#undo);
-    this.#factsRows = new FactsRows(tablePrefixes(partitionId));
-    this.#setBacks = new SetBacks(engine, partitionId);
+    this.#metadata = new CurrentMetadata(partitionId, this.#undo);
+    this.#metadataRows = new MetadataRows(tablePrefixes(partitionId));
+    this.#rollbacks = new ReplicaRollbacks(engine, partitionId);
     const context: TableContext = {
       partitionId,
-      rooms,
+      budgets,
       reader: this.reader,
       undo: this.#undo,
-      facts: this.#facts,
+      metadata: this.#metadata,
       tables: this.#tables,
     };
     this.invocations = new InvocationRows(context, options, this);
@@ -136,9 +136,9 @@ export class PartitionStore implements PartitionState, RecordObservers {
   }
 
   async #load({ engine }: PartitionStoreOptions): Promise<void> {
-    await this.#setBacks.load();
-    this.#facts.row = await this.#factsRows.read(engine, this.partitionId);
-    this.#appliedIndex = this.#facts.row.appliedIndex;
+    await this.#rollbacks.load();
+    this.#metadata.row = await this.#metadataRows.read(engine, this.partitionId);
+    this.#appliedIndex = this.#metadata.row.appliedIndex;
     this.#writtenIndex = this.appliedIndex;
     this.begin(this.appliedIndex + 1);
     await this.#tables.load(engine);
@@ -182,7 +182,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
 
   #setAppliedIndex(appliedIndex: number): void {
     this.#appliedIndex = appliedIndex;
-    this.#facts.isDirty = true;
+    this.#metadata.isDirty = true;
     this.begin(appliedIndex + 1);
   }
 
@@ -191,15 +191,19 @@ export class PartitionStore implements PartitionState, RecordObservers {
    * before it.
    */
   begin(index: number): void {
-    const { outboxSequence: last } = this.#facts.row;
-    const outboxSequence = this.#setBacks.lastBefore(index, last);
-    if (outboxSequence > last) this.#facts.set({ outboxSequence });
+    const { outboxSequence: last } = this.#metadata.row;
+    const outboxSequence = this.#rollbacks.lastBefore(index, last);
+    if (outboxSequence > last) this.#metadata.set({ outboxSequence });
   }
 
   /** Durably records a rollback: other replicas had records after `index`, which are lost. */
-  async noteSetBack(index: number, timeMs: number): Promise<void> {
+  async recordRollback(index: number, timeMs: number): Promise<void> {
     const { writtenIndex } = this;
-    await this.#setBacks.add(index, { timeMs, last: this.#facts.row.outboxSequence, writtenIndex });
+    await this.#rollbacks.add(index, {
+      timeMs,
+      last: this.#metadata.row.outboxSequence,
+      writtenIndex,
+    });
     this.begin(this.appliedIndex + 1);
   }
 
@@ -215,7 +219,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
    * Returns the data to load before the record is applied again, or undefined if the error is not a
    * miss.
    */
-  missingOf(error: unknown): Missing | undefined {
+  missingOf(error: unknown): MissingRows | undefined {
     return error instanceof MissSignal ? error.missing : undefined;
   }
 
@@ -227,26 +231,26 @@ export class PartitionStore implements PartitionState, RecordObservers {
   // --- reading --------------------------------------------------------------------------------
 
   /** Runs a query on the state, after loading the rows that it needs. Contents are decrypted. */
-  read<T>(question: (state: PartitionState) => T): T | Promise<T> {
+  read<T>(query: (state: PartitionState) => T): T | Promise<T> {
     const { readable } = this.#options;
-    return this.readStored(readable ? (state) => question(readable(state)) : question);
+    return this.readStored(readable ? (state) => query(readable(state)) : query);
   }
 
   /** Like `read`, but without decrypting contents. */
-  readStored<T>(question: (state: PartitionState) => T): T | Promise<T> {
-    return this.#answer(question, false);
+  readStored<T>(query: (state: PartitionState) => T): T | Promise<T> {
+    return this.#answer(query, false);
   }
 
-  #answer<T>(question: (state: PartitionState) => T, hasLoaded: boolean): T | Promise<T> {
+  #answer<T>(query: (state: PartitionState) => T, hasLoaded: boolean): T | Promise<T> {
     try {
-      const answer = question(this);
+      const answer = query(this);
       this.#assert(this.#undo.isEmpty, "only records change the tables", this.appliedIndex);
       if (hasLoaded) this.trim();
       return answer;
     } catch (error) {
       const missing = this.missingOf(error);
       if (missing === undefined) throw error;
-      return missing.load().then(() => this.#answer(question, true));
+      return missing.load().then(() => this.#answer(query, true));
     }
   }
 
@@ -265,12 +269,12 @@ export class PartitionStore implements PartitionState, RecordObservers {
 
   /** Rows that wait for the next flush; 0 if there is nothing to write. */
   get dirtyCount(): number {
-    return this.#tables.dirtyCount + (this.#facts.isDirty ? 1 : 0);
+    return this.#tables.dirtyCount + (this.#metadata.isDirty ? 1 : 0);
   }
 
   /** Makes the next flush write, even if nothing has changed. */
   requireWrite(): void {
-    this.#facts.isDirty = true;
+    this.#metadata.isDirty = true;
   }
 
   /** Moves all changes into the batch. Call `flushed` when the batch is written. */
@@ -281,9 +285,9 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.#assert(isAlone, "one write of a partition is under way at a time", appliedIndex);
     const format = this.#options.format();
     this.#tables.collect(batch, allows(format, "side-notes"));
-    this.#facts.set({ appliedIndex });
-    this.#factsRows.write(batch, this.#facts.row, allows(format, "own-rules"));
-    this.#facts.isDirty = false;
+    this.#metadata.set({ appliedIndex });
+    this.#metadataRows.write(batch, this.#metadata.row, allows(format, "own-rules"));
+    this.#metadata.isDirty = false;
     this.#collectedIndex = appliedIndex;
     const { partitionId, follower } = this.#options;
     follower?.onCollected(batch, { partitionId, from: this.#writtenIndex, to: appliedIndex });
@@ -302,25 +306,25 @@ export class PartitionStore implements PartitionState, RecordObservers {
   }
 
   nextSequence(): number {
-    const sequence = this.#facts.row.sequence + 1;
-    this.#facts.change({ sequence });
+    const sequence = this.#metadata.row.sequence + 1;
+    this.#metadata.change({ sequence });
     return sequence;
   }
 
   rules(): readonly PartitionRule[] {
-    return this.#facts.row.rules;
+    return this.#metadata.row.rules;
   }
 
   setRules(rules: readonly PartitionRule[]): void {
-    this.#facts.change({ rules });
+    this.#metadata.change({ rules });
     this.flow.onRulesChanged();
   }
 
   get cut(): Cut | undefined {
-    return this.#facts.row.cut;
+    return this.#metadata.row.cut;
   }
 
   passCut(number: number, index: number): void {
-    if (number > (this.cut?.number ?? 0)) this.#facts.change({ cut: { number, index } });
+    if (number > (this.cut?.number ?? 0)) this.#metadata.change({ cut: { number, index } });
   }
 }

@@ -4,12 +4,12 @@ import { concat, prefixEnd, readUint64, uint64Key } from "./keys.ts";
 import { MissSignal } from "./miss.ts";
 import type { RowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
-import { type Held, NEWLY_HELD, WriteBehindCache } from "./write-behind-cache.ts";
+import { type CachedUnit, NEW_UNIT_FLAGS, WriteBehindCache } from "./write-behind-cache.ts";
 
 /** The key layout, codec and cache budget of one `QueueTable`. */
 export interface QueueFormat<V> {
   readonly assert: RowAssertion;
-  readonly room: CacheBudget;
+  readonly budget: CacheBudget;
   /** Returns the prefix of all keys of one queue. */
   prefix(name: string): Uint8Array;
   encode(item: V): Uint8Array;
@@ -17,18 +17,18 @@ export interface QueueFormat<V> {
 }
 
 /** An item with its sequence number. */
-export interface Queued<V> {
+export interface SequencedItem<V> {
   readonly sequence: number;
   readonly item: V;
 }
 
-interface Place<V> extends Queued<V> {
+interface FrontItem<V> extends SequencedItem<V> {
   isRemoved: boolean;
 }
 
-interface Queue<V> extends Held {
+interface Queue<V> extends CachedUnit {
   /** The first items in order, including some that are marked as removed. */
-  front: Place<V>[];
+  front: FrontItem<V>[];
   /** Index in `front` of the first item that is not removed. */
   first: number;
   /** All items up to this sequence are in `front`. */
@@ -59,7 +59,7 @@ export class QueueTable<V> {
     this.#format = format;
     this.#reader = reader;
     this.#undo = undo;
-    this.#cache = new WriteBehindCache(format.room, format.assert);
+    this.#cache = new WriteBehindCache(format.budget, format.assert);
   }
 
   trim(): void {
@@ -76,7 +76,7 @@ export class QueueTable<V> {
   }
 
   /** First item; throws `MissSignal` if it is not in memory. */
-  head(name: string): Queued<V> | undefined {
+  head(name: string): SequencedItem<V> | undefined {
     const queue = this.#queue(name);
     const head = queue.front[queue.first];
     if (head === undefined && !isWhole(queue)) this.#miss(name);
@@ -124,13 +124,13 @@ export class QueueTable<V> {
     const added = changed.get(sequence);
     if (added === undefined) changed.set(sequence, undefined);
     else changed.delete(sequence);
-    const place = findPlace(queue, sequence);
-    if (place !== undefined) place.isRemoved = true;
+    const frontItem = findFrontItem(queue, sequence);
+    if (frontItem !== undefined) frontItem.isRemoved = true;
     while (front[queue.first]?.isRemoved === true) queue.first++;
     this.#undo.push(() => {
       if (added === undefined) changed.delete(sequence);
       else changed.set(sequence, added);
-      if (place !== undefined) place.isRemoved = false;
+      if (frontItem !== undefined) frontItem.isRemoved = false;
       queue.first = first;
     });
   }
@@ -163,7 +163,7 @@ export class QueueTable<V> {
 
   #add(name: string): Queue<V> {
     return this.#cache.add({
-      ...NEWLY_HELD,
+      ...NEW_UNIT_FLAGS,
       name,
       weight: QUEUE_WEIGHT,
       front: [],
@@ -224,11 +224,11 @@ function isWhole({ knownUpTo }: Queue<unknown>): boolean {
 }
 
 /** Finds an item by binary search. Returns undefined if it is not in memory. */
-function findPlace<V>({ front, first }: Queue<V>, sequence: number): Place<V> | undefined {
+function findFrontItem<V>({ front, first }: Queue<V>, sequence: number): FrontItem<V> | undefined {
   let [low, high] = [first, front.length];
   while (low < high) {
     const middle = (low + high) >> 1;
-    if ((front[middle] as Place<V>).sequence < sequence) low = middle + 1;
+    if ((front[middle] as FrontItem<V>).sequence < sequence) low = middle + 1;
     else high = middle;
   }
   const found = front[low];

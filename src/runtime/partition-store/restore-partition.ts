@@ -1,8 +1,8 @@
 import { assert } from "#base/assert";
 import { decode } from "#base/wire-codec";
 import { type KeyValueEngine, WriteBatch } from "#engine";
-import { factsCodec } from "./facts.ts";
-import type { Block } from "./image-blocks.ts";
+import { partitionMetadataCodec } from "./facts.ts";
+import type { ImageBlock } from "./image-blocks.ts";
 import { concat, partitionRange, scopesKey, TABLES } from "./keys.ts";
 import { putMarker, readMarker } from "./marker.ts";
 import { readRows } from "./partition-image.ts";
@@ -20,13 +20,13 @@ const BATCH_BYTES = 1024 * 1024;
 export async function restorePartition(
   engine: KeyValueEngine,
   partitionId: number,
-  image: { readonly blocks: AsyncIterable<Block>; readonly index: number },
+  image: { readonly blocks: AsyncIterable<ImageBlock>; readonly index: number },
 ): Promise<void> {
   const { start, end } = partitionRange(partitionId);
-  const { replicaId, setBacks = [] } = (await readMarker(engine, partitionId)) ?? {};
+  const { replicaId, rollbacks = [] } = (await readMarker(engine, partitionId)) ?? {};
   const partition = start.subarray(0, 2);
   let batch = new WriteBatch();
-  putMarker(batch, partitionId, { isRestoring: true, replicaId, setBacks });
+  putMarker(batch, partitionId, { isRestoring: true, replicaId, rollbacks });
   batch.delete(scopesKey(partitionId));
   await engine.write(batch);
   batch = new WriteBatch();
@@ -35,7 +35,7 @@ export async function restorePartition(
   // in.
   const before = await engine.scan({ start, end }, { limit: 1, keysOnly: true });
   if (before.length > 0) batch.deleteRange(start, end);
-  let facts: Uint8Array | undefined;
+  let metadata: Uint8Array | undefined;
   // The next batch is read while the engine writes this one.
   let writing: Promise<void> | undefined;
   try {
@@ -48,7 +48,7 @@ export async function restorePartition(
       for (const { key, value } of rows) {
         // Write the applied index last, together with the marker. Until then the rows are not
         // valid.
-        if (key[0] === TABLES.facts) facts = value;
+        if (key[0] === TABLES.facts) metadata = value;
         else batch.put(concat(partition, key), value);
       }
     }
@@ -60,11 +60,11 @@ export async function restorePartition(
     await engine.flush();
     batch = new WriteBatch();
   }
-  const index = facts === undefined ? 0 : decode(factsCodec, facts).appliedIndex;
+  const index = metadata === undefined ? 0 : decode(partitionMetadataCodec, metadata).appliedIndex;
   const expected = `an image of record ${image.index} holds the state after it, not after ${index}`;
   assert(index === image.index, `${expected} (partition ${partitionId})`);
-  if (facts !== undefined) batch.put(concat(partition, Uint8Array.of(TABLES.facts)), facts);
-  putMarker(batch, partitionId, { isRestoring: false, replicaId, setBacks });
+  if (metadata !== undefined) batch.put(concat(partition, Uint8Array.of(TABLES.facts)), metadata);
+  putMarker(batch, partitionId, { isRestoring: false, replicaId, rollbacks });
   await engine.write(batch);
   await engine.flush();
 }

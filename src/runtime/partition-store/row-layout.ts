@@ -43,7 +43,7 @@ export const BY_TEXT: KeyForm<string> = {
 };
 
 /** Values that are a single number. */
-export const NUMBERS: ValueForm<number> = {
+export const NUMBER_VALUES: ValueForm<number> = {
   encode: uint64Key,
   decode: (bytes) => readUint64(bytes, 0),
 };

@@ -1,6 +1,6 @@
 import type { KeyValueReader, WriteBatch } from "#engine";
 import { type CacheBudget, GenerationalCache } from "./generational-cache.ts";
-import { type Missing, MissSignal } from "./miss.ts";
+import { type MissingRows, MissSignal } from "./miss.ts";
 import type { RowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
 
@@ -38,7 +38,7 @@ export interface RowFormat<V> {
   readonly follower?: RowFollower<V> | undefined;
   readonly assert: RowAssertion;
   /** The cache budget, counted in rows. */
-  readonly room: CacheBudget;
+  readonly budget: CacheBudget;
   key(name: string): Uint8Array;
   encode(value: V, name: string): Uint8Array;
   /**
@@ -58,7 +58,7 @@ interface Row<V> {
   /** Whether the engine holds the row, or will after the write in flight. Undefined if unknown. */
   isStored: boolean | undefined;
   /** The stored value, while the row is dirty. */
-  original: V | undefined;
+  storedBefore: V | undefined;
   /** The value waits for the next flush. */
   isDirty: boolean;
   /** The row may leave memory as soon as it is written. */
@@ -84,7 +84,7 @@ export class RowTable<V extends object> {
     this.#format = format;
     this.#reader = reader;
     this.#undo = undo;
-    this.#cache = new GenerationalCache(format.room, () => 1);
+    this.#cache = new GenerationalCache(format.budget, () => 1);
   }
 
   /** Evicts rows that were not used lately. Call it only between records. */
@@ -143,7 +143,7 @@ export class RowTable<V extends object> {
     if (row !== undefined) row.isReleased = true;
   }
 
-  missing(name: string): Missing {
+  missing(name: string): MissingRows {
     return { load: () => this.loadMany([name]) };
   }
 
@@ -191,12 +191,12 @@ export class RowTable<V extends object> {
 
   #collectRow(batch: WriteBatch, row: Row<V>): void {
     if (!row.isDirty) return;
-    const { name, value, original: before } = row;
+    const { name, value, storedBefore: before } = row;
     const { follower, index } = this.#format;
     const isFollowed = follower?.isFollowing === true;
     const isNew = row.isStored === false;
     row.isDirty = false;
-    row.original = undefined;
+    row.storedBefore = undefined;
     if (index !== undefined && index.selects(before) !== index.selects(value)) {
       if (index.selects(value)) batch.put(index.key(name), EMPTY);
       else batch.delete(index.key(name));
@@ -218,7 +218,14 @@ export class RowTable<V extends object> {
   }
 
   #insert(name: string, value: V | undefined, isStored: boolean | undefined): Row<V> {
-    const row = { name, value, isStored, original: undefined, isDirty: false, isReleased: false };
+    const row = {
+      name,
+      value,
+      isStored,
+      storedBefore: undefined,
+      isDirty: false,
+      isReleased: false,
+    };
     this.#cache.set(name, row);
     return row;
   }
@@ -231,7 +238,7 @@ export class RowTable<V extends object> {
     row.isReleased = false;
     if (!wasDirty) {
       row.isDirty = true;
-      row.original = before;
+      row.storedBefore = before;
       this.#dirty.push(row);
     }
     this.#undo.push(() => {
@@ -239,7 +246,7 @@ export class RowTable<V extends object> {
       row.value = before;
       if (wasDirty) return;
       row.isDirty = false;
-      row.original = undefined;
+      row.storedBefore = undefined;
       const isLast = this.#dirty.pop() === row;
       this.#format.assert(isLast, "changes are taken back in their order", name);
     });

@@ -32,15 +32,15 @@ import { type KeyValueReader, type KeyValueRow, SCAN_LIMIT_MAX, type ScanOptions
 import { AUDIT_SEGMENTS } from "./audit-rows.ts";
 import { type NotedState, readChangedIds, readNotedState } from "./change-notes.ts";
 import { readJournals, statusIn } from "./ended-rows.ts";
-import { readFacts } from "./facts.ts";
+import { readPartitionMetadata } from "./facts.ts";
 import { decodeInstance } from "./formats.ts";
 import {
   entriesOfRun,
-  type JournalChoice,
+  type JournalSelection,
   RunPageSizes,
   readStoredRuns,
   runOf,
-  type StoredRun,
+  type StoredJournalRun,
 } from "./journal-runs.ts";
 import {
   concat,
@@ -97,7 +97,7 @@ export interface InstanceRow<V> {
  * Selects the rows with a scope's partition key. They include those of an unscoped object whose key
  * equals the scope's name.
  */
-export interface InScope {
+export interface ScopeFilter {
   readonly scope: string;
 }
 
@@ -157,7 +157,7 @@ export class PartitionTables {
     return this.#contents?.listed(status) ?? status;
   }
 
-  async *invocations(only?: InScope): AsyncIterable<readonly [InvocationId, InvocationStatus]> {
+  async *invocations(only?: ScopeFilter): AsyncIterable<readonly [InvocationId, InvocationStatus]> {
     for await (const row of this.#rows(TABLES.invocation, only)) {
       yield [invocationIdOfKey(row.key), this.#status(decode(statusCodec, row.value))];
     }
@@ -165,8 +165,10 @@ export class PartitionTables {
 
   /** The log index of the last record that these tables contain. */
   async appliedIndex(): Promise<number> {
-    const facts = await this.#reader.get(tablePrefix(this.#partitionId, TABLES.facts));
-    return facts === undefined ? 0 : readFacts(facts, this.#partitionId).appliedIndex;
+    const metadata = await this.#reader.get(tablePrefix(this.#partitionId, TABLES.facts));
+    return metadata === undefined
+      ? 0
+      : readPartitionMetadata(metadata, this.#partitionId).appliedIndex;
   }
 
   /**
@@ -232,13 +234,13 @@ export class PartitionTables {
   /** Like `journal`, for large reads: pages of encoded entries, with journals in any order. */
   async *journalRuns(
     id?: InvocationId,
-    { sizes = new RunPageSizes(), ...choice }: Partial<Omit<JournalChoice, "id">> = {},
-  ): AsyncIterable<readonly StoredRun[]> {
+    { sizes = new RunPageSizes(), ...choice }: Partial<Omit<JournalSelection, "id">> = {},
+  ): AsyncIterable<readonly StoredJournalRun[]> {
     const contents = this.#contents;
-    const asked = { ...choice, id, sizes };
-    for await (const runs of readStoredRuns(this.#reader, this.#partitionId, asked)) {
+    const selection = { ...choice, id, sizes };
+    for await (const runs of readStoredRuns(this.#reader, this.#partitionId, selection)) {
       if (contents === undefined) yield runs;
-      else yield* openedRuns(runs, contents);
+      else yield* decryptedRuns(runs, contents);
     }
   }
 
@@ -267,7 +269,7 @@ export class PartitionTables {
   }
 
   async *events(
-    only?: InvocationId | InScope,
+    only?: InvocationId | ScopeFilter,
   ): AsyncIterable<readonly [InvocationId, StoredEvent]> {
     for await (const row of this.#rows(TABLES.event, only)) {
       const event = decode(storedEventCodec, row.value);
@@ -329,7 +331,7 @@ export class PartitionTables {
   /**
    * Yields the lock holders. Here and in the following scans, `only` selects one instance or scope.
    */
-  async *locks(only?: string | InScope): AsyncIterable<InstanceRow<InvocationId>> {
+  async *locks(only?: string | ScopeFilter): AsyncIterable<InstanceRow<InvocationId>> {
     for await (const row of this.#instanceRows(TABLES.instance, only)) {
       const { owner } = decodeInstance(row.value);
       if (owner !== undefined) yield { instance: readInstanceKey(row.key).instance, value: owner };
@@ -337,7 +339,7 @@ export class PartitionTables {
   }
 
   async *inbox(
-    only?: string | InScope,
+    only?: string | ScopeFilter,
   ): AsyncIterable<InstanceRow<InboxItem> & { readonly sequence: number }> {
     for await (const row of this.#instanceRows(TABLES.inbox, only)) {
       const { instance, rest } = readInstanceKey(row.key);
@@ -346,7 +348,7 @@ export class PartitionTables {
   }
 
   async *state(
-    only?: string | InScope,
+    only?: string | ScopeFilter,
   ): AsyncIterable<InstanceRow<Uint8Array> & { readonly key: string }> {
     for await (const row of this.#instanceRows(TABLES.state, only, UNEVEN)) {
       const { instance, rest } = readInstanceKey(row.key);
@@ -374,7 +376,7 @@ export class PartitionTables {
   }
 
   async *promises(
-    only?: string | InScope,
+    only?: string | ScopeFilter,
   ): AsyncIterable<InstanceRow<PromiseStatus> & { readonly key: string }> {
     for await (const row of this.#instanceRows(TABLES.promise, only, UNEVEN)) {
       const { instance, rest } = readInstanceKey(row.key);
@@ -491,25 +493,28 @@ export class PartitionTables {
     return rows.map(({ key }) => readTimerKey(key));
   }
 
-  #instanceRows(table: number, only: string | InScope | undefined, options?: ScanOptions) {
+  #instanceRows(table: number, only: string | ScopeFilter | undefined, options?: ScanOptions) {
     const prefix = tablePrefix(this.#partitionId, table);
     const start = typeof only === "string" ? instancePrefix(prefix, only) : startOf(prefix, only);
     return this.#reader.iterate({ start, end: prefixEnd(start) }, options);
   }
 
-  #rows(table: number, only?: InvocationId | InScope) {
+  #rows(table: number, only?: InvocationId | ScopeFilter) {
     const prefix = tablePrefix(this.#partitionId, table);
     const start = typeof only === "string" ? invocationKey(prefix, only) : startOf(prefix, only);
     return this.#reader.iterate({ start, end: prefixEnd(start) });
   }
 }
 
-function startOf(prefix: Uint8Array, only: InScope | undefined): Uint8Array {
+function startOf(prefix: Uint8Array, only: ScopeFilter | undefined): Uint8Array {
   return only === undefined ? prefix : scopePrefix(prefix, only.scope);
 }
 
-function* openedRuns(runs: readonly StoredRun[], contents: ContentReader): Iterable<StoredRun[]> {
-  let page: StoredRun[] = [];
+function* decryptedRuns(
+  runs: readonly StoredJournalRun[],
+  contents: ContentReader,
+): Iterable<StoredJournalRun[]> {
+  let page: StoredJournalRun[] = [];
   let count = 0;
   for (const run of runs) {
     const entries = entriesOfRun(run).map((entry) => contents.entry(entry));

@@ -1,7 +1,7 @@
 import { type InvocationId, type ScheduleStatus, wakeTimeOf } from "#core/model/index";
 import { scheduleCodec } from "#core/records/schedule-codec";
 import type { ScheduleTable } from "#core/state-machine/index";
-import type { CurrentFacts } from "./current-facts.ts";
+import type { CurrentMetadata } from "./current-facts.ts";
 import { CacheBudget } from "./generational-cache.ts";
 import { rowAssertion } from "./row-assertion.ts";
 import { BY_ID, prefixOf, type RowLayout, valuesOf } from "./row-layout.ts";
@@ -24,20 +24,20 @@ const RESTING_MS = 60_000;
 export class ScheduleRows implements ScheduleTable {
   readonly sets = new ScheduleSets();
   readonly #rows: RowTable<ScheduleStatus>;
-  readonly #facts: CurrentFacts;
+  readonly #metadata: CurrentMetadata;
 
-  constructor({ partitionId, reader, undo, facts, tables }: TableContext) {
+  constructor({ partitionId, reader, undo, metadata, tables }: TableContext) {
     const prefix = prefixOf(SCHEDULES, partitionId);
     const format: RowFormat<ScheduleStatus> = {
       follower: this.sets,
       assert: rowAssertion(partitionId, "schedule"),
-      room: new CacheBudget(CACHED_MAX),
+      budget: new CacheBudget(CACHED_MAX),
       key: (name) => SCHEDULES.key(prefix, name as InvocationId),
       encode: SCHEDULES.encode,
       decode: SCHEDULES.decode,
     };
     this.#rows = tables.add(new RowTable(format, reader, undo));
-    this.#facts = facts;
+    this.#metadata = metadata;
   }
 
   get(id: InvocationId): ScheduleStatus | undefined {
@@ -54,11 +54,11 @@ export class ScheduleRows implements ScheduleTable {
   }
 
   calledUpToMs(): number {
-    return this.#facts.row.schedulesCalledUpToMs ?? 0;
+    return this.#metadata.row.schedulesCalledUpToMs ?? 0;
   }
 
   noteDueCall(dueMs: number): void {
-    if (dueMs > this.calledUpToMs()) this.#facts.change({ schedulesCalledUpToMs: dueMs });
+    if (dueMs > this.calledUpToMs()) this.#metadata.change({ schedulesCalledUpToMs: dueMs });
   }
 
   /** Loads the schedules that are not in memory, with one read. */

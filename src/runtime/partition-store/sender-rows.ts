@@ -4,11 +4,15 @@
 import { producerRowCodec } from "#core/records/producer-codec";
 import type { DeliveryTable, ProducerRow, ProducerTable } from "#core/state-machine/index";
 import { ResidentTable } from "./resident-table.ts";
-import { BY_NUMBER, BY_TEXT, NUMBERS, type RowLayout, valuesOf } from "./row-layout.ts";
+import { BY_NUMBER, BY_TEXT, NUMBER_VALUES, type RowLayout, valuesOf } from "./row-layout.ts";
 import type { TableContext } from "./table-registry.ts";
 
 /** The number of the last applied message, keyed by the partition that sent it. */
-const DELIVERIES: RowLayout<number, number> = { table: "deduplication", ...BY_NUMBER, ...NUMBERS };
+const DELIVERIES: RowLayout<number, number> = {
+  table: "deduplication",
+  ...BY_NUMBER,
+  ...NUMBER_VALUES,
+};
 
 /** The offsets that a subscription has reached, keyed by its id. */
 const PRODUCERS: RowLayout<string, ProducerRow> = {

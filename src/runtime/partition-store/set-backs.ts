@@ -7,7 +7,7 @@
  * still holds keep their numbers, so that receivers can deduplicate them.
  */
 import type { KeyValueEngine } from "#engine";
-import { addSetBack, readWholeMarker, type SetBack } from "./marker.ts";
+import { addRollback, type ReplicaRollback, readWholeMarker } from "./marker.ts";
 
 /** More messages than a partition sends per millisecond. The numbers last until the year 2248. */
 const NUMBERS_PER_MS = 1_024;
@@ -29,11 +29,11 @@ export function sequenceAfterLoss(last: number, timeMs: number): number {
  * The rollbacks of a replica: log indexes after which other replicas had records that are lost.
  * Outbox numbers jump ahead after each of them, also when the log is replayed after a crash.
  */
-export class SetBacks {
+export class ReplicaRollbacks {
   readonly #engine: KeyValueEngine;
   readonly #partitionId: number;
   /** The rollbacks that the applied index has not passed yet, ascending. */
-  #places: readonly SetBack[] = [];
+  #pending: readonly ReplicaRollback[] = [];
 
   constructor(engine: KeyValueEngine, partitionId: number) {
     this.#engine = engine;
@@ -43,7 +43,7 @@ export class SetBacks {
   /** Reads the rollbacks from the marker. Rejects if a restore has left the tables incomplete. */
   async load(): Promise<void> {
     const marker = await readWholeMarker(this.#engine, this.#partitionId);
-    this.#places = marker?.setBacks ?? [];
+    this.#pending = marker?.rollbacks ?? [];
   }
 
   /**
@@ -52,10 +52,10 @@ export class SetBacks {
    */
   lastBefore(index: number, last: number): number {
     let highest = last;
-    for (let next = this.#places[0]; next !== undefined && next.index < index; ) {
+    for (let next = this.#pending[0]; next !== undefined && next.index < index; ) {
       highest = Math.max(highest, next.sequence);
-      this.#places = this.#places.slice(1);
-      next = this.#places[0];
+      this.#pending = this.#pending.slice(1);
+      next = this.#pending[0];
     }
     return highest;
   }
@@ -68,8 +68,8 @@ export class SetBacks {
     index: number,
     now: { readonly timeMs: number; readonly last: number; readonly writtenIndex: number },
   ): Promise<void> {
-    const last = this.#places.at(-1)?.sequence ?? now.last;
-    const place = { index, sequence: sequenceAfterLoss(last, now.timeMs) };
-    this.#places = await addSetBack(this.#engine, this.#partitionId, place, now.writtenIndex);
+    const last = this.#pending.at(-1)?.sequence ?? now.last;
+    const rollback = { index, sequence: sequenceAfterLoss(last, now.timeMs) };
+    this.#pending = await addRollback(this.#engine, this.#partitionId, rollback, now.writtenIndex);
   }
 }

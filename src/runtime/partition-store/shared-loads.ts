@@ -1,5 +1,5 @@
 /** A read of many rows that is in flight. */
-export interface Load {
+export interface InFlightLoad {
   /** True if the rows were changed during the read, so that its result is stale. */
   readonly isOvertaken: boolean;
 }
@@ -11,7 +11,7 @@ export class SharedLoads {
   readonly #loads = new Map<string, { isOvertaken: boolean; done: Promise<void> }>();
 
   /** @param read must cache its result, unless the load was overtaken; callers then miss again */
-  share(name: string, read: (load: Load) => Promise<void>): Promise<void> {
+  share(name: string, read: (load: InFlightLoad) => Promise<void>): Promise<void> {
     const present = this.#loads.get(name);
     if (present !== undefined && !present.isOvertaken) return present.done;
     const load = { isOvertaken: false, done: Promise.resolve() };

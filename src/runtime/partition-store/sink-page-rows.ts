@@ -1,7 +1,7 @@
 import type { ResponseSink } from "#core/model/index";
 import { type StoredSinkPage, sinkPageCodec } from "#core/records/row-codec";
 import type { SinkPageTable } from "#core/state-machine/index";
-import type { CurrentFacts } from "./current-facts.ts";
+import type { CurrentMetadata } from "./current-facts.ts";
 import { CacheBudget } from "./generational-cache.ts";
 import { type RowAssertion, rowAssertion } from "./row-assertion.ts";
 import { BY_NUMBER, prefixOf, type RowLayout, valuesOf } from "./row-layout.ts";
@@ -20,20 +20,20 @@ const CACHED_MAX = 1_024;
 /** Sinks that did not fit into the row of the invocation or promise that they wait for. */
 export class SinkPageRows implements SinkPageTable {
   readonly #rows: RowTable<StoredSinkPage>;
-  readonly #facts: CurrentFacts;
+  readonly #metadata: CurrentMetadata;
   readonly #assert: RowAssertion;
 
-  constructor({ partitionId, reader, undo, facts, tables }: TableContext) {
+  constructor({ partitionId, reader, undo, metadata, tables }: TableContext) {
     const prefix = prefixOf(SINK_PAGES, partitionId);
     const format: RowFormat<StoredSinkPage> = {
       assert: rowAssertion(partitionId, "sinkPage"),
-      room: new CacheBudget(CACHED_MAX),
+      budget: new CacheBudget(CACHED_MAX),
       key: (name) => SINK_PAGES.key(prefix, Number(name)),
       encode: SINK_PAGES.encode,
       decode: SINK_PAGES.decode,
     };
     this.#rows = tables.add(new RowTable(format, reader, undo));
-    this.#facts = facts;
+    this.#metadata = metadata;
     this.#assert = rowAssertion(partitionId, "sequence");
   }
 
@@ -45,7 +45,7 @@ export class SinkPageRows implements SinkPageTable {
 
   add(page: number, sinks: readonly ResponseSink[]): void {
     // The number is new, so nothing can be stored under it.
-    this.#facts.assertNewest(page);
+    this.#metadata.assertNewest(page);
     this.#rows.markAbsent(`${page}`);
     this.#rows.put(`${page}`, { sinks });
   }

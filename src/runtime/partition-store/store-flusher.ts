@@ -60,8 +60,8 @@ export class StoreFlusher {
     for (const store of this.#stores) {
       // Trim all stores, since partitions share the cache budgets and idle ones would never trim.
       store.trim();
-      const isAsked = group === undefined || store.partitionId % group.count === group.index;
-      if (isAsked && store.dirtyCount > 0) dirty.push(store);
+      const isSelected = group === undefined || store.partitionId % group.count === group.index;
+      if (isSelected && store.dirtyCount > 0) dirty.push(store);
     }
     if (dirty.length === 0) return;
     const batch = new WriteBatch();

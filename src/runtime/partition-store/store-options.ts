@@ -23,7 +23,7 @@ export interface PartitionStoreOptions {
   /** True if the invocation's partition key falls into this partition. */
   isLocal(id: InvocationId): boolean;
   /** The cache budgets, which may be shared with other partitions. */
-  readonly rooms: CacheBudgets;
+  readonly budgets: CacheBudgets;
   /** Returns the storage format version that the cluster has enabled. */
   format(): number;
   /** Wraps the tables in a view that decrypts user data, if that is encrypted. */

@@ -34,7 +34,7 @@ const STREAM_SENDERS: RowLayout<string, StreamSender> = {
 const CACHED_ITEMS_MAX = 100;
 
 /** Computes a reader's result from a stream's head, and from the appends that it fetches. */
-export type StreamQuestion<T> = (
+export type StreamQuery<T> = (
   head: StreamHead | undefined,
   fetch: (range: ChunkRange) => readonly StreamChunk[],
 ) => T;
@@ -48,12 +48,12 @@ export class StreamRows implements StreamTables {
   readonly #assert: RowAssertion;
 
   constructor(context: TableContext) {
-    const { partitionId, reader, undo, tables, rooms } = context;
+    const { partitionId, reader, undo, tables, budgets } = context;
     const prefix = prefixOf(STREAM_HEADS, partitionId);
     this.#assert = rowAssertion(partitionId, "streamHead");
     const format: RowFormat<StreamHead> = {
       assert: this.#assert,
-      room: rooms.streams,
+      budget: budgets.streams,
       key: (name) => STREAM_HEADS.key(prefix, name as InvocationId),
       encode: STREAM_HEADS.encode,
       decode: STREAM_HEADS.decode,
@@ -126,22 +126,23 @@ export class StreamRows implements StreamTables {
    * Builds a query for `PartitionStore.readStored` that also reads appends. Records are applied
    * meanwhile, so it keeps the loaded appends private, and drops them if the stream is recreated.
    */
-  reader<T>(id: InvocationId, question: StreamQuestion<T>): () => T {
+  reader<T>(id: InvocationId, query: StreamQuery<T>): () => T {
     let loaded: LoadedChunks = new Map();
     let born: number | undefined;
-    let asked: number | undefined;
+    let requestedFrom: number | undefined;
     const fetch = (range: ChunkRange) => {
       const found = this.#chunks.find(id, range, loaded);
       if (Array.isArray(found)) return found;
-      this.#assert(asked !== found.from, "a stream has all appends after its start", id);
-      asked = found.from;
+      this.#assert(requestedFrom !== found.from, "a stream has all appends after its start", id);
+      requestedFrom = found.from;
       throw new MissSignal({ load: () => this.#chunks.loadInto(loaded, id, found) });
     };
     return () => {
       const head = this.head(id);
-      if (head?.born !== born && asked !== undefined) [loaded, asked] = [new Map(), undefined];
+      if (head?.born !== born && requestedFrom !== undefined)
+        [loaded, requestedFrom] = [new Map(), undefined];
       born = head?.born;
-      return question(head, fetch);
+      return query(head, fetch);
     };
   }
 }

@@ -1,6 +1,6 @@
 import type { KeyValueReader, WriteBatch } from "#engine";
 import type { CacheBudgets } from "./cache-budgets.ts";
-import type { CurrentFacts } from "./current-facts.ts";
+import type { CurrentMetadata } from "./current-facts.ts";
 import type { UndoLog } from "./undo-log.ts";
 
 /**
@@ -26,9 +26,9 @@ export interface StoredTable {
 export interface TableContext {
   readonly partitionId: number;
   readonly reader: KeyValueReader;
-  readonly rooms: CacheBudgets;
+  readonly budgets: CacheBudgets;
   readonly undo: UndoLog;
-  readonly facts: CurrentFacts;
+  readonly metadata: CurrentMetadata;
   readonly tables: TableRegistry;
 }
 

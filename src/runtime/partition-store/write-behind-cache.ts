@@ -2,7 +2,7 @@ import { type CacheBudget, GenerationalCache } from "./generational-cache.ts";
 import type { RowAssertion } from "./row-assertion.ts";
 
 /** A unit that is cached and evicted whole: the known rows of an object, a queue, a journal. */
-export interface Held {
+export interface CachedUnit {
   readonly name: string;
   /** Changed only by `grow`. */
   weight: number;
@@ -17,13 +17,13 @@ export interface Held {
 }
 
 /** The flags of a unit that has just entered the cache. */
-export const NEWLY_HELD = { isDirty: false, isWriting: false, isRemoved: false, readCount: 0 };
+export const NEW_UNIT_FLAGS = { isDirty: false, isWriting: false, isRemoved: false, readCount: 0 };
 
 /**
  * A cache over the engine whose changes are written later. A changed unit stays cached until it is
  * written, and a unit that is being read stays until the read ends, so that no change is missed.
  */
-export class WriteBehindCache<T extends Held> {
+export class WriteBehindCache<T extends CachedUnit> {
   readonly #assert: RowAssertion;
   readonly #cache: GenerationalCache<T>;
   /** Units changed since the last write began. Some may have been removed since. */
@@ -31,9 +31,9 @@ export class WriteBehindCache<T extends Held> {
   #writing: readonly T[] = [];
   readonly #reading = new Set<T>();
 
-  constructor(room: CacheBudget, assert: RowAssertion) {
+  constructor(budget: CacheBudget, assert: RowAssertion) {
     this.#assert = assert;
-    this.#cache = new GenerationalCache(room, ({ weight }) => weight);
+    this.#cache = new GenerationalCache(budget, ({ weight }) => weight);
   }
 
   get(name: string): T | undefined {

@@ -37,9 +37,9 @@ const TRICKLE = { count: 4, everyMs: 10 };
  * Time between two checks of the call queue. A longer event loop iteration is a stall, and counts
  * as only this long.
  */
-const LOOK_MS = 500;
+const CHECK_MS = 500;
 /** A long queue that has not shrunk in this many checks is an overload rather than a burst. */
-const OVERLOAD_LOOKS = 4;
+const OVERLOAD_CHECKS = 4;
 /** A queue is long if its calls need `LONG_MS` to start, and number at least `LONG_COUNT_MIN`. */
 const LONG_MS = 1_000;
 const LONG_COUNT_MIN = 2_048;
@@ -59,7 +59,7 @@ interface Waiter {
 }
 
 /** FIFO queue of invocations that wait to start. */
-class Line {
+class AdmissionQueue {
   /**
    * Invocations that may still start in this event loop iteration. Negative after a large batch.
    */
@@ -91,7 +91,7 @@ class Line {
 /** Distinguishes an overload from a burst, such as the calls that pile up during a stall. */
 class OverloadDetector {
   #longCount = LONG_COUNT_MIN;
-  #badLooks = 0;
+  #badChecks = 0;
   /** Queue length at the last check. The next two fields count time and starts since then. */
   #length = 0;
   #passedMs = 0;
@@ -99,18 +99,18 @@ class OverloadDetector {
 
   /** Maximum number of calls that may currently wait. */
   get waitingMax(): number {
-    return this.#badLooks >= OVERLOAD_LOOKS ? this.#longCount : WAITING_MAX;
+    return this.#badChecks >= OVERLOAD_CHECKS ? this.#longCount : WAITING_MAX;
   }
 
   noteTurn(durationMs: number, started: number, length: number): void {
-    this.#passedMs += Math.min(durationMs, LOOK_MS);
+    this.#passedMs += Math.min(durationMs, CHECK_MS);
     this.#started += started;
-    if (length > 0 && this.#passedMs < LOOK_MS) return;
+    if (length > 0 && this.#passedMs < CHECK_MS) return;
     const count = length > 0 ? (this.#started * LONG_MS) / this.#passedMs : 0;
     this.#longCount = Math.min(Math.max(count, LONG_COUNT_MIN), WAITING_MAX);
     // Refusals keep the queue just below "long", so the overload ends only below half of that.
-    if (2 * length < this.#longCount) this.#badLooks = 0;
-    else if (length >= this.#length) this.#badLooks++;
+    if (2 * length < this.#longCount) this.#badChecks = 0;
+    else if (length >= this.#length) this.#badChecks++;
     this.#length = length;
     this.#passedMs = 0;
     this.#started = 0;
@@ -128,11 +128,11 @@ class OverloadDetector {
  */
 export class Admission {
   readonly #options: AdmissionOptions;
-  readonly #calls = new Line();
+  readonly #calls = new AdmissionQueue();
   /**
    * Stream records queue separately, so a Kafka backlog neither delays calls nor causes refusals.
    */
-  readonly #records = new Line();
+  readonly #records = new AdmissionQueue();
   readonly #overload = new OverloadDetector();
   #quota = QUOTA.first;
   /** Invocations started from a queue since the quota last changed. Trickle starts do not count. */
@@ -180,17 +180,17 @@ export class Admission {
     return this.#enter(this.#records, count, 0);
   }
 
-  #enter(line: Line, count: number, bytes: number): Promise<void> | undefined {
+  #enter(queue: AdmissionQueue, count: number, bytes: number): Promise<void> | undefined {
     // A queue that has credit is empty, so this caller overtakes no waiter.
-    if (line.credit > 0) {
-      line.credit -= count;
+    if (queue.credit > 0) {
+      queue.credit -= count;
       // Time an iteration only when half the credit is used, which is rare under light load.
-      if (2 * line.credit < this.#quota) this.#awaitTurn();
+      if (2 * queue.credit < this.#quota) this.#awaitTurn();
       return undefined;
     }
     this.#awaitTurn();
-    line.bytes += bytes;
-    return new Promise((start) => line.waiters.push({ count, bytes, start }));
+    queue.bytes += bytes;
+    return new Promise((start) => queue.waiters.push({ count, bytes, start }));
   }
 
   #awaitTurn(): void {
@@ -210,13 +210,13 @@ export class Admission {
   #endTurn(durationMs: number): void {
     this.#isTurnAwaited = false;
     this.#adaptQuota(durationMs);
-    const room = this.#quota * WINDOW_QUOTAS - this.#options.unappliedCount();
-    const credit = Math.max(Math.min(this.#quota, room), TRICKLE.count);
+    const capacity = this.#quota * WINDOW_QUOTAS - this.#options.unappliedCount();
+    const credit = Math.max(Math.min(this.#quota, capacity), TRICKLE.count);
     const started = this.#calls.advance(credit);
     this.#overload.noteTurn(durationMs, started, this.waitingCount);
     const startedRecords = this.#records.advance(credit);
-    if (room > 0) this.#startedCount += started + startedRecords;
-    this.#isTrickling = room < QUOTA.min;
+    if (capacity > 0) this.#startedCount += started + startedRecords;
+    this.#isTrickling = capacity < QUOTA.min;
     if (this.#isTrickling) this.#options.onLogBehind?.();
     if (this.#isAnyWaiting) this.#awaitTurn();
   }

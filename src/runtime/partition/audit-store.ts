@@ -12,7 +12,7 @@ export interface AuditStore {
    * Returns true if this node leads the partition and the log needs maintenance even without new
    * entries: the oldest segment ended before `keepFromMs`, or an audited change has not finished.
    */
-  needsCare(keepFromMs: number): boolean;
+  needsMaintenance(keepFromMs: number): boolean;
   /** Returns the segments of the log, oldest first. */
   segments(): Promise<readonly AuditSegment[]>;
   /** Yields the stored entries after entry number `after`, oldest first. */
@@ -29,7 +29,7 @@ export function openAuditStore(host: PartitionHost): AuditStore {
     async append(batch) {
       await host.requestByPartitionKey(AUDIT_KEY, { kind: "append-audit", ...batch });
     },
-    needsCare(keepFromMs) {
+    needsMaintenance(keepFromMs) {
       const processor = host.processor(partitionId);
       if (processor?.isLeader !== true) return false;
       const { audit } = processor.store;

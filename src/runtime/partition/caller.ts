@@ -30,7 +30,7 @@ export function callerOf(signal: AbortSignal): Caller {
  * Wraps a caller so that its departure is reported `acceptMs` late. By then the leader has accepted
  * the request, so the request need not be resent to another leader.
  */
-export function acceptedFirst(caller: Caller, scheduler: Scheduler, acceptMs: number): Caller {
+export function withDelayedAbandon(caller: Caller, scheduler: Scheduler, acceptMs: number): Caller {
   return {
     onAbandoned: (callback) => caller.onAbandoned(() => void scheduler.after(acceptMs, callback)),
   };

@@ -22,9 +22,9 @@ import type {
   ScheduleRefusal,
   WorkflowInstance,
 } from "#core/state-machine/index";
-import type { Home } from "#runtime/calls/call-identity";
+import type { LocalBucketSource } from "#runtime/calls/call-identity";
 import type { InvokerStatus } from "#runtime/invoker/index";
-import type { StoredRun } from "#runtime/partition-store/index";
+import type { StoredJournalRun } from "#runtime/partition-store/index";
 import type { Caller } from "./caller.ts";
 import type { InvocationProgress, ProgressRequest } from "./following/progress.ts";
 import type { LimitHolderRow } from "./limit-usage/holder-questions.ts";
@@ -81,7 +81,7 @@ export type PartitionRequest =
       readonly checksState?: boolean | undefined;
       readonly given?: GivenResult | undefined;
       /**
-       * Set by `limitClient` if the token may use only some keys. These key patterns help determine
+       * Set by `restrictClient` if the token may use only some keys. These key patterns help determine
        * the group of the new run.
        */
       readonly tokenLimits?: { readonly keys: readonly string[] } | undefined;
@@ -169,7 +169,7 @@ export type DeploymentChoice =
  * `REQUEST_ABORTED` some time after the caller has left; that abandons the reply but does not
  * cancel the request.
  */
-export interface PartitionClient extends Home {
+export interface PartitionClient extends LocalBucketSource {
   request(
     invocationId: InvocationId,
     request: PartitionRequest,
@@ -331,7 +331,7 @@ export interface ScheduleFilter {
 export interface PartitionScanner {
   invocations(filter: ScanFilter): AsyncIterable<readonly InvocationRow[]>;
   /** Yields runs of journal entries. The runs of one journal are consecutive and in order. */
-  journal(filter: ScanFilter): AsyncIterable<readonly StoredRun[]>;
+  journal(filter: ScanFilter): AsyncIterable<readonly StoredJournalRun[]>;
   journalEvents(filter: ScanFilter): AsyncIterable<readonly JournalEventRow[]>;
   state(filter: ScanFilter): AsyncIterable<readonly StateRow[]>;
   promises(filter: ScanFilter): AsyncIterable<readonly PromiseRow[]>;

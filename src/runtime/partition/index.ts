@@ -9,7 +9,11 @@ export { Admission } from "./admission.ts";
 export { type AuditStore, openAuditStore } from "./audit-store.ts";
 export { type Caller, callerOf } from "./caller.ts";
 export type { ClusterChanges } from "./changes/cluster-changes.ts";
-export type { ChangeReader, Changes, InvocationChanges } from "./changes/invocation-notifier.ts";
+export type {
+  ChangedInvocations,
+  ChangeReader,
+  InvocationChanges,
+} from "./changes/invocation-notifier.ts";
 export type {
   DeploymentChoice,
   InboxRow,
@@ -32,15 +36,15 @@ export type {
   StreamRow,
 } from "./client.ts";
 export type { DigestVerdict } from "./digest/compare-digests.ts";
-export type { InvocationFeed } from "./feed/invocation-feed.ts";
-export { type FollowedNews, InvocationFollower } from "./following/invocation-follower.ts";
+export type { SqlIndexFeed } from "./feed/invocation-feed.ts";
+export { ProgressFollower, type ProgressUpdate } from "./following/invocation-follower.ts";
 export type {
   InvocationProgress,
   KnownProgress,
   ProgressRequest,
   ProgressState,
 } from "./following/progress.ts";
-export { markOf } from "./following/progress.ts";
+export { progressMarkOf } from "./following/progress.ts";
 export type { DigestReport, PartitionHostOptions } from "./host-options.ts";
 export type {
   InspectedPartition,
@@ -48,28 +52,28 @@ export type {
   Inspector,
   PartitionInspection,
 } from "./inspection/inspectors.ts";
-export type { GroupPlace } from "./limit-usage/group-place.ts";
+export type { GroupWait } from "./limit-usage/group-place.ts";
 export {
-  askCalls,
-  askGroupPlaces,
-  askHolders,
   holderInspectors,
   type LimitHolderRow,
+  queryCalls,
+  queryGroupWaits,
+  queryHolders,
 } from "./limit-usage/holder-questions.ts";
 export {
-  askPlaces,
   type LimitWaitRow,
   limitInspectors,
+  queryTicketPositions,
   scanLevels,
 } from "./limit-usage/limit-questions.ts";
 export { HISTORY_STEP_MS, LimitWatch } from "./limit-usage/limit-watch.ts";
 export { RuleUses } from "./limit-usage/rule-use.ts";
 export type { GroupUse, Stall } from "./limit-usage/stall-search.ts";
 export { describeStall, StallWatch } from "./limit-usage/stall-watch.ts";
-export { limitClient, outsideLimits } from "./limited-client.ts";
+export { outsideLimits, restrictClient } from "./limited-client.ts";
 export type {
   PartitionView,
-  ReplicaFacts,
+  ReplicaInfo,
 } from "./partition-host.ts";
 export { PartitionHost } from "./partition-host.ts";
 export type { PartitionMetrics, RequestStatus } from "./partition-metrics.ts";

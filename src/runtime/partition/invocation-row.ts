@@ -24,7 +24,7 @@ export function invocationRow(
 ): InvocationRow {
   const { metadata } = status;
   const visible = restateStatusOf(status, attempt);
-  const facts = visible === "pending" ? pendingFacts(status) : startedFacts(status);
+  const details = visible === "pending" ? pendingDetails(status) : startedDetails(status);
   const queue = queueKindOf(status);
   const isScheduledStart = metadata.executionTimeMs !== undefined;
   const ended = status.kind === "completed" ? status : undefined;
@@ -49,14 +49,14 @@ export function invocationRow(
     modifiedAtMs: status.modifiedAtMs,
     scheduledAtMs: isScheduledStart ? metadata.createdAtMs : undefined,
     scheduledStartAtMs: metadata.executionTimeMs,
-    inboxedAtMs: visible === "scheduled" ? undefined : inboxedAtMs(metadata, facts.inboxedAtMs),
-    runningAtMs: facts.runningAtMs || undefined,
+    inboxedAtMs: visible === "scheduled" ? undefined : inboxedAtMs(metadata, details.inboxedAtMs),
+    runningAtMs: details.runningAtMs || undefined,
     completionRetentionMs: metadata.retention.completionMs,
     journalRetentionMs: metadata.retention.journalMs,
-    pinnedDeploymentId: facts.pin?.deploymentId,
-    pinnedProtocolVersion: facts.pin?.protocolVersion,
-    journalSize: facts.journalSize,
-    journalCommandsSize: facts.commandCount,
+    pinnedDeploymentId: details.pin?.deploymentId,
+    pinnedProtocolVersion: details.pin?.protocolVersion,
+    journalSize: details.journalSize,
+    journalCommandsSize: details.commandCount,
     awaiting: status.kind === "suspended" ? status.awaiting : undefined,
     waitsFor: visible === "pending" ? CAUSES[queue ?? "invoker"] : undefined,
     ...(queue === "tickets" && { hasTicket: true }),
@@ -72,7 +72,7 @@ const CAUSES = {
   invoker: "slot",
 } as const;
 
-function startedFacts(status: InvocationStatus) {
+function startedDetails(status: InvocationStatus) {
   switch (status.kind) {
     case "scheduled":
       return { ...NOT_STARTED, inboxedAtMs: undefined };
@@ -99,9 +99,9 @@ function startedFacts(status: InvocationStatus) {
  * An invocation that waits for a slot for its first attempt is already stored as `invoked`. This
  * function reports it as not started.
  */
-function pendingFacts(status: InvocationStatus) {
-  const facts = startedFacts(status);
-  return status.kind === "invoked" ? { ...facts, ...NOT_STARTED } : facts;
+function pendingDetails(status: InvocationStatus) {
+  const details = startedDetails(status);
+  return status.kind === "invoked" ? { ...details, ...NOT_STARTED } : details;
 }
 
 /**

@@ -7,7 +7,7 @@ import {
   type TokenRestrictions,
 } from "#security/permissions/limits";
 import type { PartitionClient, PartitionReply, PartitionRequest } from "./client.ts";
-import { kindOf } from "./rpc/request-kinds.ts";
+import { requestKindOf } from "./rpc/request-kinds.ts";
 
 /**
  * Wraps a client so that it reaches only what a token's restrictions allow. Other requests reject
@@ -15,7 +15,7 @@ import { kindOf } from "./rpc/request-kinds.ts";
  *
  * @param onOutside called for each refused request
  */
-export function limitClient(
+export function restrictClient(
   client: PartitionClient,
   limits: TokenRestrictions,
   onOutside: () => void = () => undefined,
@@ -25,14 +25,14 @@ export function limitClient(
     onOutside();
     throw outsideLimits(limits);
   };
-  const progress: PartitionClient["progress"] = async (...question) => {
-    const found = await client.progress(...question);
+  const progress: PartitionClient["progress"] = async (...args) => {
+    const found = await client.progress(...args);
     if (found !== undefined) check(found.target);
     return found;
   };
   return {
     progress,
-    homeBuckets: (service) => client.homeBuckets(service),
+    localBuckets: (service) => client.localBuckets(service),
     async request(id, request, caller): Promise<PartitionReply> {
       const named = belongingsOf(request, limits);
       const owner = named ?? (await progress({ invocationId: id, known: undefined }))?.target;
@@ -67,7 +67,7 @@ function belongingsOf(
   request: PartitionRequest,
   limits: TokenRestrictions,
 ): RestrictedTarget | undefined {
-  const owner = kindOf(request).owner(request);
+  const owner = requestKindOf(request).owner(request);
   if (owner === "cluster") throw outsideLimits(limits);
   return "service" in owner ? owner : undefined;
 }

@@ -12,13 +12,13 @@ export interface BackloggedReplica {
   isStuck: boolean;
 }
 
-const LOOK_MS = 500;
+const CHECK_MS = 500;
 /** A leader is stuck if it applied nothing in this many checks while other replicas advanced. */
-const STUCK_LOOKS = 6;
+const STUCK_CHECKS = 6;
 
 interface Seen {
   readonly appliedIndex: number;
-  readonly badLooks: number;
+  readonly badChecks: number;
 }
 
 /**
@@ -34,7 +34,7 @@ export class LogBacklog {
   readonly #clock: Clock;
   readonly #replicas: () => Iterable<BackloggedReplica>;
   readonly #seen = new WeakMap<BackloggedReplica, Seen>();
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, replicas: () => Iterable<BackloggedReplica>) {
     this.#clock = clock;
@@ -52,8 +52,8 @@ export class LogBacklog {
   /** Marks stuck replicas. Call it repeatedly while the backlog delays calls. */
   findStuck(): void {
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - this.#lookedAtMs < LOOK_MS) return;
-    this.#lookedAtMs = nowMs;
+    if (nowMs - this.#checkedAtMs < CHECK_MS) return;
+    this.#checkedAtMs = nowMs;
     const replicas = [...this.#replicas()];
     const hasMoved = (replica: BackloggedReplica) =>
       replica.appliedIndex !== this.#seen.get(replica)?.appliedIndex;
@@ -61,9 +61,9 @@ export class LogBacklog {
     for (const replica of replicas) {
       const { appliedIndex, unappliedCount } = replica;
       const isBad = unappliedCount > 0 && !hasMoved(replica);
-      const badLooks = isBad ? (this.#seen.get(replica)?.badLooks ?? 0) + 1 : 0;
-      this.#seen.set(replica, { appliedIndex, badLooks });
-      if (badLooks >= STUCK_LOOKS) replica.isStuck = true;
+      const badChecks = isBad ? (this.#seen.get(replica)?.badChecks ?? 0) + 1 : 0;
+      this.#seen.set(replica, { appliedIndex, badChecks });
+      if (badChecks >= STUCK_CHECKS) replica.isStuck = true;
     }
   }
 }

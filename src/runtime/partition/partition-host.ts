@@ -12,7 +12,7 @@ import type { PartitionRule } from "#core/state-machine/index";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import {
   ChangeNotes,
-  cacheRooms,
+  createCacheBudgets,
   PartitionImage,
   PartitionStore,
   PartitionTables,
@@ -21,7 +21,7 @@ import {
   wipePartition,
 } from "#runtime/partition-store/index";
 import { restoreImage } from "./backup/restore-image.ts";
-import { acceptedFirst, type Caller } from "./caller.ts";
+import { type Caller, withDelayedAbandon } from "./caller.ts";
 import { ChangeService } from "./changes/change-service.ts";
 import { ClusterChanges } from "./changes/cluster-changes.ts";
 import { type InvocationChanges, InvocationNotifier } from "./changes/invocation-notifier.ts";
@@ -29,7 +29,7 @@ import type { PartitionClient, PartitionReply, PartitionRequest } from "./client
 import type { DigestVerdict } from "./digest/compare-digests.ts";
 import { Digester } from "./digest/digester.ts";
 import { registerVerify } from "./digest/verify-service.ts";
-import { InvocationFeed } from "./feed/invocation-feed.ts";
+import { SqlIndexFeed } from "./feed/invocation-feed.ts";
 import { WatchService } from "./feed/watch-service.ts";
 import { FlushSchedule } from "./flush-schedule.ts";
 import type { InvocationProgress, ProgressRequest } from "./following/progress.ts";
@@ -37,12 +37,18 @@ import type { DigestReport, PartitionHostOptions } from "./host-options.ts";
 import type {
   InspectionRequest,
   Inspector,
+  LeaderTimeout,
   PartitionInspection,
-  Patience,
 } from "./inspection/inspectors.ts";
 import { notLeader } from "./inspection/leader-question.ts";
-import { ATTEMPTS, INSPECTION, PROGRESS, SCOPES, WATCH } from "./inspection/leader-questions.ts";
-import { askBusyHandlers, registerBusyHandlers } from "./leadership/busy-handlers.ts";
+import {
+  ATTEMPTS_QUERY,
+  INSPECTION_QUERY,
+  PROGRESS_QUERY,
+  SCOPES_QUERY,
+  WATCH_QUERY,
+} from "./inspection/leader-questions.ts";
+import { queryBusyHandlers, registerBusyHandlers } from "./leadership/busy-handlers.ts";
 import { KnownRules } from "./leadership/known-rules.ts";
 import type { LeaderServices } from "./leadership/leader-services.ts";
 import type { LeaderStatistics } from "./leadership/leader-statistics.ts";
@@ -54,7 +60,7 @@ import { type PartitionMetrics, requestStatusOf } from "./partition-metrics.ts";
 import { type PartitionImages, PartitionProcessor } from "./processor.ts";
 import { RetainedCounter } from "./retained-counter.ts";
 import { PartitionRouter } from "./routing/partition-router.ts";
-import { kindOf, requireFormat } from "./rpc/request-kinds.ts";
+import { requestKindOf, requireFormat } from "./rpc/request-kinds.ts";
 
 const ACCEPT_MS = 2_000;
 const DIGEST_INTERVAL_MS = 10 * 60_000;
@@ -63,7 +69,7 @@ const REBUILD_RETRY_MS = 5_000;
 /** Number of random bytes in the id that deduplicates a request. */
 const DEDUPLICATION_ID_BYTES = 12;
 /** Identifies a replica to create or remove. */
-export interface ReplicaFacts {
+export interface ReplicaInfo {
   /** Id of the replica in its Raft group. Tables left by an earlier replica are removed. */
   readonly replicaId: number;
 }
@@ -95,7 +101,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
    * Cache capacity that all replicas share, so a busy replica can use memory that others leave
    * free.
    */
-  readonly #rooms = cacheRooms();
+  readonly #cacheBudgets = createCacheBudgets();
   readonly #services: LeaderServices;
   readonly #metrics: PartitionMetrics;
   readonly #router: PartitionRouter;
@@ -103,9 +109,9 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   readonly #retained: RetainedCounter;
   readonly #compaction: LogCompaction;
   /** Sends a query to the leader of a partition, on this node or another. */
-  readonly ask: PartitionRouter["ask"] = (...asked) => this.#router.ask(...asked);
+  readonly ask: PartitionRouter["ask"] = (...args) => this.#router.ask(...args);
   /** Feed of this node's changed invocations, for the SQL index. */
-  readonly feed: InvocationFeed;
+  readonly feed: SqlIndexFeed;
   readonly #changes = new InvocationNotifier();
   /** Reports changed invocations of the whole cluster. */
   readonly clusterChanges: ClusterChanges;
@@ -170,14 +176,14 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
         return () => invoker.releaseReports(bytes);
       },
     });
-    this.feed = new InvocationFeed({
+    this.feed = new SqlIndexFeed({
       engine,
       invoker,
       partitionIds: this.allPartitionIds,
       processor,
       tables: (partitionId) =>
         processor(partitionId) ? tables(partitionId) : this.#router.remoteTables(partitionId),
-      askLeader: (request) => this.#router.ask(WATCH, request),
+      pollLeader: (request) => this.#router.ask(WATCH_QUERY, request),
       watches,
       notes: new ChangeNotes({
         engine,
@@ -204,12 +210,12 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   async createStateMachine(
     partitionId: number,
     log: PartitionLog,
-    facts?: ReplicaFacts,
+    info?: ReplicaInfo,
   ): Promise<StateMachine> {
     const { engine, logger } = this.#options;
-    await this.#letGo(partitionId);
+    await this.#closeReplica(partitionId);
     assert(!this.#processors.has(partitionId), "a node holds one replica of a partition");
-    const isEmptied = await preparePartition(engine, partitionId, facts?.replicaId);
+    const isEmptied = await preparePartition(engine, partitionId, info?.replicaId);
     if (isEmptied) logger.info("Removed useless tables", { partition: partitionId });
     const store = await this.#openStore(partitionId);
     const processor = new PartitionProcessor({
@@ -232,12 +238,12 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
    * log afterwards. The partition may then be created again as a new replica.
    */
   async removeStateMachine(partitionId: number): Promise<void> {
-    await this.#letGo(partitionId);
+    await this.#closeReplica(partitionId);
     await wipePartition(this.#options.engine, partitionId);
   }
 
   /** Closes a stopped replica. Its tables stay, and unflushed records remain in its log. */
-  async #letGo(partitionId: number): Promise<void> {
+  async #closeReplica(partitionId: number): Promise<void> {
     const processor = this.#processors.get(partitionId);
     if (processor === undefined) return;
     processor.close();
@@ -284,9 +290,9 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   /**
    * Returns the schedules that fail to make their calls, in the partitions that this node leads.
    */
-  scheduleTroubles(): readonly (readonly [name: string, trouble: ScheduleProblem])[] {
+  scheduleProblems(): readonly (readonly [name: string, trouble: ScheduleProblem])[] {
     const processors = [...this.#processors.values()];
-    return processors.flatMap(({ leader }) => [...(leader?.scheduleTroubles ?? [])]);
+    return processors.flatMap(({ leader }) => [...(leader?.scheduleProblems ?? [])]);
   }
 
   /** Number of rows that wait to be flushed. */
@@ -302,8 +308,8 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     return this.#options.table.partitionIdOf(partitionKey);
   }
 
-  homeBuckets(service: string): Uint8Array | undefined {
-    return this.#router.home.next(service);
+  localBuckets(service: string): Uint8Array | undefined {
+    return this.#router.localBuckets.next(service);
   }
 
   request(
@@ -327,7 +333,11 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     signal?: AbortSignal,
   ): Promise<InvocationProgress | undefined> {
     const partitionId = this.partitionOf(request.invocationId);
-    const { progress } = await this.#router.ask(PROGRESS, { partitionId, ...request }, signal);
+    const { progress } = await this.#router.ask(
+      PROGRESS_QUERY,
+      { partitionId, ...request },
+      signal,
+    );
     return progress;
   }
 
@@ -336,8 +346,8 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     this.#inspectors.set(name, inspector);
   }
 
-  async inspect(request: InspectionRequest & Patience): Promise<Uint8Array | undefined> {
-    const { answer } = await this.#router.ask(INSPECTION, request);
+  async inspect(request: InspectionRequest & LeaderTimeout): Promise<Uint8Array | undefined> {
+    const { answer } = await this.#router.ask(INSPECTION_QUERY, request);
     return answer;
   }
 
@@ -401,7 +411,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       tables: this.#router.remoteTables(partitionId, this.#options.encryption?.()?.decryptor),
       store: undefined,
       attempts: async (invocationIds) => {
-        const { attempts } = await this.#router.ask(ATTEMPTS, { partitionId, invocationIds });
+        const { attempts } = await this.#router.ask(ATTEMPTS_QUERY, { partitionId, invocationIds });
         return attempts.map(({ attempt }) => attempt);
       },
     };
@@ -412,7 +422,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
    * available.
    */
   async scopes(partitionId: number): Promise<readonly string[] | undefined> {
-    const { isKnown, scopes } = await this.#router.ask(SCOPES, { partitionId });
+    const { isKnown, scopes } = await this.#router.ask(SCOPES_QUERY, { partitionId });
     return isKnown ? scopes : undefined;
   }
 
@@ -453,10 +463,12 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     leaving: Caller | undefined,
   ): Promise<PartitionReply> {
     requireFormat(request, this.#format());
-    const deduplicationId = kindOf(request).isRepeatable(request) ? undefined : this.#mintId();
+    const deduplicationId = requestKindOf(request).isRepeatable(request)
+      ? undefined
+      : this.#mintId();
     const processor = this.#processors.get(partitionId);
     const { scheduler, acceptMs = ACCEPT_MS } = this.#options;
-    const caller = leaving && acceptedFirst(leaving, scheduler, acceptMs);
+    const caller = leaving && withDelayedAbandon(leaving, scheduler, acceptMs);
     let isRepeated = false;
     if (processor?.isLeader) {
       try {
@@ -487,7 +499,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       engine: this.#options.engine,
       partitionId,
       isLocal: (id) => this.partitionOf(id) === partitionId,
-      rooms: this.#rooms,
+      budgets: this.#cacheBudgets,
       follower: this.feed,
       format: () => this.#format(),
       readable: encryption && ((state) => encryption()?.decrypt(state) ?? state),
@@ -538,7 +550,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
         this.#router.deliver(partitionId, command, outcome),
       busyElsewhere: async (partitionId) => {
         const nodes = peers.nodesOf(partitionId).filter((node) => node !== peers.nodeId);
-        return await askBusyHandlers(peers.calls, { nodes, partitionId });
+        return await queryBusyHandlers(peers.calls, { nodes, partitionId });
       },
       inspect: (request) => this.inspect(request),
       digestOf: (node, state) => this.#router.digestOf(node, state),
@@ -575,8 +587,8 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     const { partitionId, index, verdict } = report;
     if (verdict.kind !== "equal") {
       const { kind, nodes } = verdict;
-      const facts = { partition: partitionId, index, verdict: kind, nodes };
-      this.#options.logger.error("Replicas of a partition differ", facts);
+      const info = { partition: partitionId, index, verdict: kind, nodes };
+      this.#options.logger.error("Replicas of a partition differ", info);
     }
     if (verdict.kind === "diverged") {
       for (const node of verdict.nodes) void this.#router.quarantine(node, { partitionId, index });

@@ -16,7 +16,7 @@ import type { Cut, PartitionImage, PartitionStore } from "#runtime/partition-sto
 import type { LogTap } from "./backup/log-tap.ts";
 import type { Caller } from "./caller.ts";
 import type { PartitionReply, PartitionRequest } from "./client.ts";
-import { DigestBook } from "./digest/digest-book.ts";
+import { DigestHistory } from "./digest/digest-book.ts";
 import type { Digester } from "./digest/digester.ts";
 import type { FlushSchedule } from "./flush-schedule.ts";
 import type { LeaderServices } from "./leadership/leader-services.ts";
@@ -101,7 +101,7 @@ const HAND_OVER_MS = 1_000;
 export class PartitionProcessor implements StateMachine {
   readonly #options: ProcessorOptions;
   /** Digests of this replica's state at the log indexes where replicas are compared. */
-  readonly digests = new DigestBook();
+  readonly digests = new DigestHistory();
   /** If set, receives every committed entry until this replica stops leading. */
   tap: LogTap | undefined;
   /** True while the log commits nothing and the replica refuses new calls. See `LogBacklog`. */
@@ -174,7 +174,7 @@ export class PartitionProcessor implements StateMachine {
     if (change.isLeader && !this.#isClosed) this.#lead(change.term);
     this.#options.services.onLeadership(this.partitionId);
     // A leader change ends and starts attempts, so watchers must query again.
-    this.#options.services.changes.tellUnknown();
+    this.#options.services.changes.notifyAllChanged();
   }
 
   #lead(term: number): void {
@@ -292,11 +292,11 @@ export class PartitionProcessor implements StateMachine {
     this.#leader = undefined;
     this.#loseProposed();
     this.digests.close();
-    this.#options.services.changes.tellUnknown();
+    this.#options.services.changes.notifyAllChanged();
   }
 
   onRollback(lastIndex: number): Promise<void> {
-    return this.#store.noteSetBack(lastIndex, this.#options.services.clock.nowMs());
+    return this.#store.recordRollback(lastIndex, this.#options.services.clock.nowMs());
   }
 
   snapshot(): Promise<PartitionImage> {
@@ -306,7 +306,7 @@ export class PartitionProcessor implements StateMachine {
   async restore(chunks: AsyncIterable<Uint8Array>, index: number): Promise<void> {
     assert(this.#leader === undefined, "a leader is never sent an image");
     this.#store = await this.#options.images.restore(this.#store, chunks, index);
-    this.#options.services.changes.tellUnknown();
+    this.#options.services.changes.notifyAllChanged();
   }
 
   #propose(
@@ -455,12 +455,12 @@ export class PartitionProcessor implements StateMachine {
       this.#applied = [];
       for (const callback of applied) callback();
     }
-    if (this.#store.changedIds !== undefined) this.#tellChanges(this.#store.changedIds);
+    if (this.#store.changedIds !== undefined) this.#notifyChanges(this.#store.changedIds);
   }
 
-  #tellChanges(changedIds: ReadonlySet<InvocationId>): void {
+  #notifyChanges(changedIds: ReadonlySet<InvocationId>): void {
     this.#store.changedIds = undefined;
-    this.#options.services.changes.tell(changedIds, this.isLeader);
+    this.#options.services.changes.notify(changedIds, this.isLeader);
   }
 
   #notLeader(): ServerError {

@@ -20,7 +20,7 @@ export async function readAhead(
 ): Promise<void> {
   await Promise.all(
     commands.map((command) => {
-      if (command.kind === "tend-objects") return readTended(command.step, store);
+      if (command.kind === "tend-objects") return preloadObjectRows(command.step, store);
       return command.kind === "attempt-event" && store.readStored((state) => touch(state, command));
     }),
   );
@@ -31,7 +31,7 @@ export async function readAhead(
  *
  * @param together number of objects that are read concurrently; each takes up to two scans
  */
-export async function readTended(
+export async function preloadObjectRows(
   step: CatalogueStep,
   store: PartitionStore,
   together = Number.POSITIVE_INFINITY,

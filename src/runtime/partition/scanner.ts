@@ -10,7 +10,7 @@ import {
   instancePartitionKey,
   type PartitionTables,
   RunPageSizes,
-  type StoredRun,
+  type StoredJournalRun,
 } from "#runtime/partition-store/index";
 import { openAuditStore } from "./audit-store.ts";
 import type {
@@ -161,7 +161,7 @@ function tablesFor(host: PartitionHost, partitionId: number, { isLocal }: ScanFi
 async function* journalPages(
   host: PartitionHost,
   filter: ScanFilter,
-): AsyncIterable<readonly StoredRun[]> {
+): AsyncIterable<readonly StoredJournalRun[]> {
   await host.flush();
   const { invocationId, scope, withScopes } = filter;
   const choice = { scope, withScopes, sizes: new RunPageSizes() };
@@ -291,7 +291,7 @@ async function* tablesOf(
       .filter((instance) => host.partitionOfKey(instancePartitionKey(instance)) === partitionId)
       .map((instance) => ({ tables, only: instance }));
   });
-  for (const places of await Promise.all(all)) yield* places;
+  for (const locations of await Promise.all(all)) yield* locations;
 }
 
 async function* stateRows(

@@ -12,7 +12,7 @@ export const WAITS_AFTER_RESTORE =
  * Returns the line that `stet cluster release` prints about a gradual release that came from a
  * restore.
  */
-export function noteOnInherited(release: Release): string {
+export function describeRestoredRelease(release: Release): string {
   const { deploymentId: id, address, policy } = release;
   const { percent } = lastChangeOf(release);
   const steps = [percent, ...policy.steps.filter((each) => each > percent)];

@@ -1,5 +1,12 @@
 /** Computes how likely it is that equally good code looks as bad as the new side of a release. */
-import { CELL_COUNT, type Count, isNewCell, read, type Tally, totalOf } from "./tally.ts";
+import {
+  CELL_COUNT,
+  isNewCell,
+  type ReleaseTally,
+  readCounter,
+  type TallyCounter,
+  totalOf,
+} from "./tally.ts";
 
 const SEARCH_STEPS = 60;
 /** The largest slope that the search tries, before it is divided by the largest excess. */
@@ -19,12 +26,17 @@ const SLOPE_MAX = 200;
  *
  * @param share the new side's share of the calls, strictly between 0 and 1
  */
-export function chanceOf(tally: Tally, amount: Count, base: Count, share: number): number {
-  const both = (count: Count) => totalOf(tally, true, count) + totalOf(tally, false, count);
+export function chanceOf(
+  tally: ReleaseTally,
+  amount: TallyCounter,
+  base: TallyCounter,
+  share: number,
+): number {
+  const both = (count: TallyCounter) => totalOf(tally, true, count) + totalOf(tally, false, count);
   const rate = both(amount) / both(base);
   const excesses = Array.from(
     { length: CELL_COUNT },
-    (_, cell) => read(tally, cell, amount) - rate * read(tally, cell, base),
+    (_, cell) => readCounter(tally, cell, amount) - rate * readCounter(tally, cell, base),
   );
   const observed = excesses.reduce((sum, each, cell) => (isNewCell(cell) ? sum + each : sum), 0);
   if (!(observed > 0)) return 1;

@@ -4,20 +4,24 @@ import { errorMessage } from "#base/error-message";
 import type { Logger } from "#base/logger";
 import type { SchemaRegistry } from "#runtime/schema/index";
 import { isRunning, type Release, releaseNameOf } from "#runtime/schema/release";
-import { type Decision, decide, withRelease } from "#runtime/schema/release-changes";
+import {
+  applyReleaseDecision,
+  type ReleaseDecision,
+  withRelease,
+} from "#runtime/schema/release-changes";
 import type { SchemaDocument } from "#runtime/schema/schema-document";
-import type { Cohort } from "./tally.ts";
-import { judge, type Verdict } from "./verdict.ts";
+import type { ReleaseCohort } from "./tally.ts";
+import { judgeRelease, type ReleaseVerdict } from "./verdict.ts";
 
-const LOOK_MS = 2_000;
+const CHECK_INTERVAL_MS = 2_000;
 
 /** The counts for a release, collected from all nodes, and the nodes that did not respond. */
-export interface Counted {
-  readonly cohorts: readonly Cohort[];
+export interface ReleaseCounts {
+  readonly cohorts: readonly ReleaseCohort[];
   readonly silentNodes: readonly number[];
 }
 
-export interface KeeperOptions {
+export interface ReleaseControllerOptions {
   readonly registry: Pick<SchemaRegistry, "view" | "changeReleases">;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -26,12 +30,12 @@ export interface KeeperOptions {
    * True on the one node that controls releases. If it is briefly true on two nodes, each decision
    * is still stored only once.
    */
-  isKeeper(): boolean;
+  isController(): boolean;
   /**
    * Collects the counts from all nodes. The nodes that respond have caught up with this node's
    * registry.
    */
-  count(release: Release): Promise<Counted>;
+  count(release: Release): Promise<ReleaseCounts>;
   /** Whether the release came from a restore, and no operator has confirmed it since. */
   isInherited(release: Release): Promise<boolean>;
   /** Reports a change to the audit log and the event rules. It is idempotent. */
@@ -39,7 +43,7 @@ export interface KeeperOptions {
 }
 
 /** Whether the controller has work for this release: it is running, or has unannounced changes. */
-export function needsKeeper(release: Release): boolean {
+export function needsController(release: Release): boolean {
   return isRunning(release) || release.announcedCount < release.history.length;
 }
 
@@ -48,48 +52,54 @@ export function needsKeeper(release: Release): boolean {
  * changes. Every node has an instance, but only the leader of the first partition acts. The
  * controller's inputs are the registry and the nodes' counts, so any node can take over.
  */
-export class ReleaseKeeper {
-  readonly #options: KeeperOptions;
+export class ReleaseController {
+  readonly #options: ReleaseControllerOptions;
   /** The jobs in progress, named by job and release. A slow release does not delay the others. */
   readonly #busy = new Set<string>();
   /** The last error of each job, so that a repeated error is logged only once. */
   readonly #errors = new Map<string, string>();
   /** The problems that the last check found in running releases, by release name. */
   readonly #problems = new Map<string, ConditionFinding>();
-  #nextLook: ScheduledCall | undefined;
+  #nextCheck: ScheduledCall | undefined;
   #isClosed = false;
 
-  constructor(options: KeeperOptions) {
+  constructor(options: ReleaseControllerOptions) {
     this.#options = options;
   }
 
   /** Starts periodic checks, which continue for as long as any release needs the controller. */
   wake(): void {
-    if (this.#isClosed || this.#nextLook !== undefined) return;
-    this.#nextLook = this.#options.scheduler.after(LOOK_MS, () => {
-      this.#nextLook = undefined;
-      const releases = this.#options.registry.view().document.releases?.filter(needsKeeper) ?? [];
-      const isKeeper = this.#options.isKeeper();
-      const kept = isKeeper ? releases.filter(isRunning).map(releaseNameOf) : [];
+    if (this.#isClosed || this.#nextCheck !== undefined) return;
+    this.#nextCheck = this.#options.scheduler.after(CHECK_INTERVAL_MS, () => {
+      this.#nextCheck = undefined;
+      const releases =
+        this.#options.registry.view().document.releases?.filter(needsController) ?? [];
+      const isController = this.#options.isController();
+      const controlled = isController ? releases.filter(isRunning).map(releaseNameOf) : [];
       for (const name of this.#problems.keys())
-        if (!kept.includes(name)) this.#problems.delete(name);
+        if (!controlled.includes(name)) this.#problems.delete(name);
       if (releases.length === 0) return this.#errors.clear();
       this.wake();
-      if (isKeeper) for (const release of releases) void this.#keep(release);
+      if (isController) for (const release of releases) void this.#runJobs(release);
     });
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#nextLook?.cancel();
+    this.#nextCheck?.cancel();
   }
 
   /** Evaluates a release with the current counts, without changing it. Works on any node. */
-  async inspect(release: Release): Promise<Partial<Verdict> & Pick<Counted, "silentNodes">> {
+  async inspect(
+    release: Release,
+  ): Promise<Partial<ReleaseVerdict> & Pick<ReleaseCounts, "silentNodes">> {
     const { cohorts, silentNodes } = await this.#options.count(release);
     if (!isRunning(release)) return { silentNodes };
     const isInherited = await this.#options.isInherited(release);
-    return { ...judge(release, cohorts, this.#options.clock.nowMs(), isInherited), silentNodes };
+    return {
+      ...judgeRelease(release, cohorts, this.#options.clock.nowMs(), isInherited),
+      silentNodes,
+    };
   }
 
   /**
@@ -99,16 +109,16 @@ export class ReleaseKeeper {
     return [...this.#problems.values()];
   }
 
-  async #keep(release: Release): Promise<void> {
+  async #runJobs(release: Release): Promise<void> {
     const isDue = release.announcedCount < release.history.length;
     // The jobs run concurrently, so that a blocked announcement cannot delay a rollback.
     await Promise.all([
-      isRunning(release) && this.#alone(release, "decide", () => this.#decide(release)),
-      isDue && this.#alone(release, "announce", () => this.#announce(release)),
+      isRunning(release) && this.#runExclusive(release, "decide", () => this.#decide(release)),
+      isDue && this.#runExclusive(release, "announce", () => this.#announce(release)),
     ]);
   }
 
-  async #alone(release: Release, job: string, work: () => Promise<void>): Promise<void> {
+  async #runExclusive(release: Release, job: string, work: () => Promise<void>): Promise<void> {
     const name = `${job} ${releaseNameOf(release)}`;
     if (this.#busy.has(name)) return;
     this.#busy.add(name);
@@ -135,7 +145,9 @@ export class ReleaseKeeper {
     else this.#problems.set(name, { deployment: judged.deploymentId, detail: problem });
     if (decision === undefined || this.#isClosed) return;
     await this.#change(judged, (document, release, nowMs) =>
-      holdsFor(decision, judged, release) ? decide(document, release, decision, nowMs) : document,
+      holdsFor(decision, judged, release)
+        ? applyReleaseDecision(document, release, decision, nowMs)
+        : document,
     );
   }
 
@@ -177,7 +189,7 @@ export class ReleaseKeeper {
  * operator's change takes precedence, except that a new share does not cancel a rollback: the code
  * is bad at any share.
  */
-function holdsFor(decision: Decision, judged: Release, release: Release): boolean {
+function holdsFor(decision: ReleaseDecision, judged: Release, release: Release): boolean {
   if (!isRunning(release)) return false;
   const isSamePolicy = JSON.stringify(release.policy) === JSON.stringify(judged.policy);
   const isSameShare = release.history.length === judged.history.length;

@@ -1,19 +1,25 @@
 /** The sets of calls over which the two sides of a release are compared. */
 import type { ReleaseFigures } from "#core/api-types/releases";
 import type { Release } from "#runtime/schema/release";
-import { type Cohort, figuresOf, sumOf, type Tally, withMissedCalls } from "./tally.ts";
+import {
+  figuresOf,
+  type ReleaseCohort,
+  type ReleaseTally,
+  sumTallies,
+  withMissedCalls,
+} from "./tally.ts";
 
-export interface Sample {
+export interface ReleaseSample {
   readonly step: number;
   readonly figures: ReleaseFigures;
-  readonly tally: Tally;
+  readonly tally: ReleaseTally;
   /** The counts of the same cohorts in the last one to two minutes. */
-  readonly recent: Tally;
-  readonly cohorts: readonly Cohort[];
+  readonly recent: ReleaseTally;
+  readonly cohorts: readonly ReleaseCohort[];
 }
 
 /** One respect in which the new side is worse than the old side. */
-export interface Finding {
+export interface ReleaseFinding {
   readonly text: string;
   readonly figures: ReleaseFigures;
   readonly chance: number;
@@ -24,7 +30,10 @@ export interface Finding {
  * handler, both over the whole step and over the recent minutes. Calls that began at different
  * shares are never mixed, since the two sides would then cover different periods.
  */
-export function samplesOf({ history }: Release, cohorts: readonly Cohort[]): readonly Sample[] {
+export function samplesOf(
+  { history }: Release,
+  cohorts: readonly ReleaseCohort[],
+): readonly ReleaseSample[] {
   const steps = new Set([history.length - 1, ...cohorts.map(({ step }) => step)]);
   return [...steps].flatMap((step) => {
     // Another node may have seen a later change of the release than this node.
@@ -36,7 +45,7 @@ export function samplesOf({ history }: Release, cohorts: readonly Cohort[]): rea
     );
     return [[null, all] as const, ...byHandler].flatMap(([handler, members]) => {
       const sum = (part: "whole" | "recent") =>
-        withMissedCalls(sumOf(members.map((each) => each[part])));
+        withMissedCalls(sumTallies(members.map((each) => each[part])));
       const recent = sum("recent");
       return [sum("whole"), recent].map((tally) => {
         const sides = { new: figuresOf(tally, true), old: figuresOf(tally, false) };

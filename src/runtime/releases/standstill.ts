@@ -3,8 +3,8 @@
  * compare failure rates.
  */
 import { formatDuration } from "#base/duration";
-import type { Finding, Sample } from "./samples.ts";
-import { type Cohort, type Tally, totalOf } from "./tally.ts";
+import type { ReleaseFinding, ReleaseSample } from "./samples.ts";
+import { type ReleaseCohort, type ReleaseTally, totalOf } from "./tally.ts";
 
 /**
  * The new side is worse if it has more than this many times the old side's stuck calls, adjusted
@@ -29,7 +29,7 @@ export const BLOCKED_MS = 30_000;
 /** Allowance for clock skew: the previous call may have ended on a node whose clock is ahead. */
 const SKEW_MS = 2_000;
 
-export function stuckOf(tally: Tally, percent: number) {
+export function compareStuckCalls(tally: ReleaseTally, percent: number) {
   // The sum can be negative, since a call may fail in one minute and recover in a later one.
   const countOf = (isNew: boolean) => Math.max(0, totalOf(tally, isNew, "stuck"));
   const [own, old] = [countOf(true), countOf(false)];
@@ -42,9 +42,13 @@ export function stuckOf(tally: Tally, percent: number) {
  * deployment of objects gets only one call per key. That is too few to compare rates, so this
  * checks instead whether the deployment has stopped completing calls.
  */
-export function findStandstill({ figures, tally, recent }: Sample): readonly Finding[] {
+export function findStandstill({
+  figures,
+  tally,
+  recent,
+}: ReleaseSample): readonly ReleaseFinding[] {
   const { percent, handler, old } = figures;
-  const stuck = stuckOf(tally, percent);
+  const stuck = compareStuckCalls(tally, percent);
   const oldCount = totalOf(recent, false, "succeeded");
   const standsStill =
     totalOf(recent, true, "succeeded") === 0 &&
@@ -67,7 +71,10 @@ export function findStandstill({ figures, tally, recent }: Sample): readonly Fin
  *
  * @param samples the samples of all steps, since the call may have begun at an earlier share
  */
-export function findBlocker(samples: readonly Sample[], nowMs: number): Finding | undefined {
+export function findBlocker(
+  samples: readonly ReleaseSample[],
+  nowMs: number,
+): ReleaseFinding | undefined {
   const own = samples.filter(({ figures }) => figures.handler !== null && !figures.is_recent);
   const all = own.flatMap(({ cohorts }) => cohorts);
   for (const { figures, cohorts } of own) {
@@ -95,12 +102,12 @@ export function findBlocker(samples: readonly Sample[], nowMs: number): Finding 
  * Returns the name of the queue in which a handler's calls wait for each other. The exclusive
  * handlers of an object share its keys, and so have the same queue.
  */
-function queueOf({ handler, progress }: { handler: string; progress?: Cohort["progress"] }) {
+function queueOf({ handler, progress }: { handler: string; progress?: ReleaseCohort["progress"] }) {
   return progress?.blocks === "key" ? handler.slice(0, handler.lastIndexOf("/")) : handler;
 }
 
 /** Whether most recent calls fail on the old side, so that the new code is not to blame. */
-export function hasOutage(samples: readonly Sample[]): boolean {
+export function hasOutage(samples: readonly ReleaseSample[]): boolean {
   const recent = samples.filter(({ figures }) => figures.handler === null && figures.is_recent);
   const sum = (count: "calls" | "failed") =>
     recent.reduce((total, { figures }) => total + figures.old[count], 0);

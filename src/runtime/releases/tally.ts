@@ -9,9 +9,9 @@ import { GROUP_COUNT } from "#runtime/schema/split";
 /**
  * The offset of each counter in a cell. `logMs` is the sum of the logarithms of the `timed`
  * durations. Nodes of different versions exchange tallies as arrays, so this layout is fixed: add
- * new counters to `Progress`.
+ * new counters to `CohortProgress`.
  */
-export const COUNTS = {
+export const COUNTER_OFFSETS = {
   calls: 0,
   failed: 1,
   terminal: 2,
@@ -21,15 +21,15 @@ export const COUNTS = {
   /** Calls that have failed and not recovered, or whose first attempt hangs. */
   stuck: 6,
 } as const;
-export type Count = keyof typeof COUNTS;
+export type TallyCounter = keyof typeof COUNTER_OFFSETS;
 
-const GROUP_LENGTH = Object.keys(COUNTS).length;
+const GROUP_LENGTH = Object.keys(COUNTER_OFFSETS).length;
 /** The cells of the new side come first, followed by the cells of the old side. */
 export const CELL_COUNT = 2 * GROUP_COUNT;
 
-export type Tally = number[];
+export type ReleaseTally = number[];
 
-export function emptyTally(): Tally {
+export function emptyTally(): ReleaseTally {
   return new Array<number>(CELL_COUNT * GROUP_LENGTH).fill(0);
 }
 
@@ -41,21 +41,26 @@ export function isNewCell(cell: number): boolean {
   return cell < GROUP_COUNT;
 }
 
-export function read(tally: Tally, cell: number, count: Count): number {
-  return tally[cell * GROUP_LENGTH + COUNTS[count]] ?? 0;
+export function readCounter(tally: ReleaseTally, cell: number, count: TallyCounter): number {
+  return tally[cell * GROUP_LENGTH + COUNTER_OFFSETS[count]] ?? 0;
 }
 
-export function add(tally: Tally, cell: number, count: Count, amount = 1): void {
-  tally[cell * GROUP_LENGTH + COUNTS[count]] = read(tally, cell, count) + amount;
+export function addToCounter(
+  tally: ReleaseTally,
+  cell: number,
+  count: TallyCounter,
+  amount = 1,
+): void {
+  tally[cell * GROUP_LENGTH + COUNTER_OFFSETS[count]] = readCounter(tally, cell, count) + amount;
 }
 
 /** Adds the logarithm of a duration, so that a few very slow calls do not dominate. */
-export function addDuration(tally: Tally, cell: number, durationMs: number): void {
-  add(tally, cell, "timed");
-  add(tally, cell, "logMs", Math.log1p(durationMs));
+export function addDuration(tally: ReleaseTally, cell: number, durationMs: number): void {
+  addToCounter(tally, cell, "timed");
+  addToCounter(tally, cell, "logMs", Math.log1p(durationMs));
 }
 
-export function sumOf(tallies: readonly Tally[]): Tally {
+export function sumTallies(tallies: readonly ReleaseTally[]): ReleaseTally {
   const sum = emptyTally();
   for (const tally of tallies) {
     for (let at = 0; at < sum.length; at++) sum[at] = (sum[at] ?? 0) + (tally[at] ?? 0);
@@ -68,24 +73,24 @@ export function sumOf(tallies: readonly Tally[]): Tally {
  * such a call may be missing from the tally: it was before the recent minutes, or on a node that
  * has restarted since.
  */
-export function withMissedCalls(tally: Tally): Tally {
+export function withMissedCalls(tally: ReleaseTally): ReleaseTally {
   for (let cell = 0; cell < CELL_COUNT; cell++) {
-    const of = (count: Count) => read(tally, cell, count);
+    const of = (count: TallyCounter) => readCounter(tally, cell, count);
     const missed = Math.max(of("succeeded") + of("terminal"), of("failed")) - of("calls");
-    if (missed > 0) add(tally, cell, "calls", missed);
+    if (missed > 0) addToCounter(tally, cell, "calls", missed);
   }
   return tally;
 }
 
-export function totalOf(tally: Tally, isNew: boolean, count: Count): number {
+export function totalOf(tally: ReleaseTally, isNew: boolean, count: TallyCounter): number {
   let total = 0;
   for (let group = 0; group < GROUP_COUNT; group++)
-    total += read(tally, cellOf(isNew, group), count);
+    total += readCounter(tally, cellOf(isNew, group), count);
   return total;
 }
 
-export function figuresOf(tally: Tally, isNew: boolean): SideFigures {
-  const total = (count: Count) => totalOf(tally, isNew, count);
+export function figuresOf(tally: ReleaseTally, isNew: boolean): SideFigures {
+  const total = (count: TallyCounter) => totalOf(tally, isNew, count);
   const typicalMs = Math.expm1(total("logMs") / total("timed"));
   return {
     calls: total("calls"),
@@ -100,19 +105,19 @@ export function figuresOf(tally: Tally, isNew: boolean): SideFigures {
  * The calls of one handler that began during one step of a release, as counted on one node or on
  * all nodes.
  */
-export interface Cohort {
+export interface ReleaseCohort {
   /** Index of the change in the release's history that set the share. */
   readonly step: number;
   readonly handler: string;
-  readonly whole: Tally;
+  readonly whole: ReleaseTally;
   /** The counts of the last one to two minutes. */
-  readonly recent: Tally;
+  readonly recent: ReleaseTally;
   /** Nodes of version 0.4.0 omit this field, and count a call as a success when it suspends. */
-  readonly progress?: Progress;
+  readonly progress?: CohortProgress;
 }
 
 /** The progress of a cohort's calls. Times are in milliseconds since the Unix epoch. */
-export interface Progress {
+export interface CohortProgress {
   /** Calls on the new side whose first attempt has suspended. */
   suspended: number;
   /** Calls on the new side that ended in an attempt other than their first. */

@@ -1,24 +1,18 @@
 import type { Clock } from "#base/clock";
 import { type AttemptEvent, divideList, type InvocationResult } from "#core/model/index";
-import type {
-  AttemptResult,
-  Trial,
-  TrialFacts,
-  TrialFailure,
-  Trials,
-} from "#runtime/invoker/index";
+import type { AttemptResult, Trial, TrialFailure, TrialInfo, Trials } from "#runtime/invoker/index";
 import { type Release, releaseNameOf } from "#runtime/schema/release";
 import { BLOCKED_MS } from "./standstill.ts";
 import {
-  add,
   addDuration,
-  type Cohort,
-  type Count,
+  addToCounter,
+  type CohortProgress,
   cellOf,
   emptyTally,
-  type Progress,
-  sumOf,
-  type Tally,
+  type ReleaseCohort,
+  type ReleaseTally,
+  sumTallies,
+  type TallyCounter,
 } from "./tally.ts";
 
 /** Only calls that began during this many of the latest steps are counted. */
@@ -44,13 +38,13 @@ const HANGS_MS = 5_000;
 class CohortCounts {
   readonly whole = emptyTally();
   /** The tallies of the current minute and of the previous minute. */
-  #windows: [Tally, Tally] = [emptyTally(), emptyTally()];
+  #windows: [ReleaseTally, ReleaseTally] = [emptyTally(), emptyTally()];
   #minute = 0;
-  readonly progress: Progress = { suspended: 0, endedLater: 0, movedAtMs: 0 };
+  readonly progress: CohortProgress = { suspended: 0, endedLater: 0, movedAtMs: 0 };
   /** Attempts in progress. Retries are left out, since they already count as stuck. */
   readonly open = new Set<OpenTrial>();
 
-  windowsAt(nowMs: number): readonly [Tally, Tally] {
+  windowsAt(nowMs: number): readonly [ReleaseTally, ReleaseTally] {
     const minute = Math.floor(nowMs / WINDOW_MS);
     if (minute !== this.#minute)
       this.#windows = [emptyTally(), minute === this.#minute + 1 ? this.#windows[0] : emptyTally()];
@@ -61,10 +55,10 @@ class CohortCounts {
 
 /** Follows one attempt, and adds its start, duration and outcome to the counters of its cohort. */
 class OpenTrial implements Trial {
-  readonly #facts: TrialFacts;
+  readonly #info: TrialInfo;
   readonly #counts: CohortCounts;
   /** The progress of the handler that blocks other calls while this attempt runs. */
-  readonly #blocker: Progress | undefined;
+  readonly #blocker: CohortProgress | undefined;
   readonly #clock: Clock;
   readonly #cell: number;
   readonly #isNew: boolean;
@@ -72,21 +66,21 @@ class OpenTrial implements Trial {
   #isTerminal: boolean;
 
   constructor(
-    facts: TrialFacts,
+    info: TrialInfo,
     counts: CohortCounts,
-    blocker: Progress | undefined,
+    blocker: CohortProgress | undefined,
     clock: Clock,
   ) {
     this.#blocker = blocker;
-    this.#facts = facts;
+    this.#info = info;
     this.#counts = counts;
     this.#clock = clock;
-    this.#isNew = facts.deploymentId === facts.release.deploymentId;
-    this.#cell = cellOf(this.#isNew, facts.group);
-    this.#isTerminal = facts.output !== undefined && this.#isFailure(facts.output);
+    this.#isNew = info.deploymentId === info.release.deploymentId;
+    this.#cell = cellOf(this.#isNew, info.group);
+    this.#isTerminal = info.output !== undefined && this.#isFailure(info.output);
     this.#startMs = clock.monotonicMs();
-    if (facts.isFirst) this.#count("calls");
-    if (!facts.isRetry) counts.open.add(this);
+    if (info.isFirst) this.#count("calls");
+    if (!info.isRetry) counts.open.add(this);
   }
 
   timeFromNow(): void {
@@ -101,12 +95,12 @@ class OpenTrial implements Trial {
   }
 
   #isFailure(result: InvocationResult): boolean {
-    const { parts = [] } = this.#facts;
+    const { parts = [] } = this.#info;
     return result.kind === "failure" || (parts.length > 0 && !divideList(result.value, parts));
   }
 
   end(result: AttemptResult | "abandoned", failure?: TrialFailure): void {
-    const { isFirst, isRetry } = this.#facts;
+    const { isFirst, isRetry } = this.#info;
     const { open, progress } = this.#counts;
     open.delete(this);
     if (result === "abandoned") return;
@@ -130,7 +124,7 @@ class OpenTrial implements Trial {
   }
 
   #stayStuck({ next, sinceMs }: TrialFailure): void {
-    if (!this.#facts.isRetry) this.#count("stuck");
+    if (!this.#info.isRetry) this.#count("stuck");
     const blocker = this.#blocker;
     const mayRecover = next === "retry" && this.#clock.nowMs() < sinceMs + BLOCKED_MS;
     if (blocker !== undefined && this.#isNew && !mayRecover)
@@ -139,7 +133,7 @@ class OpenTrial implements Trial {
 
   /** Records progress when a blocking call has ended, or has continued after a failure. */
   #unblock(result: AttemptResult): void {
-    const { isFirst, isRetry, handler, blocker } = this.#facts;
+    const { isFirst, isRetry, handler, blocker } = this.#info;
     // A callee that ends in a later attempt may have been paused.
     const hasEnded = result !== "suspended" && (blocker?.handler === handler || !isFirst);
     if (this.#blocker === undefined || !(isRetry || hasEnded)) return;
@@ -148,31 +142,31 @@ class OpenTrial implements Trial {
   }
 
   /** Adds this unfinished attempt to the tallies: its duration so far, and whether it hangs. */
-  addTo(whole: Tally, recent: Tally): void {
-    if (this.#facts.isFirst) this.#time([whole, recent]);
+  addTo(whole: ReleaseTally, recent: ReleaseTally): void {
+    if (this.#info.isFirst) this.#time([whole, recent]);
     const ageMs = this.#clock.monotonicMs() - this.#startMs;
-    if (this.#warmsUp() || ageMs < HANGS_MS * this.#facts.release.policy.slowdownMax) return;
-    add(whole, this.#cell, "stuck");
-    if (ageMs < 2 * WINDOW_MS) add(recent, this.#cell, "stuck");
+    if (this.#warmsUp() || ageMs < HANGS_MS * this.#info.release.policy.slowdownMax) return;
+    addToCounter(whole, this.#cell, "stuck");
+    if (ageMs < 2 * WINDOW_MS) addToCounter(recent, this.#cell, "stuck");
   }
 
   /** Adds the attempt's duration so far to the tallies, except during the warm-up. */
-  #time(tallies: readonly Tally[]): void {
+  #time(tallies: readonly ReleaseTally[]): void {
     if (this.#warmsUp()) return;
     const durationMs = this.#clock.monotonicMs() - this.#startMs;
     for (const tally of tallies) addDuration(tally, this.#cell, durationMs);
   }
 
   #warmsUp(): boolean {
-    const { history, policy } = this.#facts.release;
+    const { history, policy } = this.#info.release;
     return this.#clock.nowMs() < history[0].atMs + Math.min(WARM_UP_MS, policy.stepMs / 4);
   }
 
-  #count(count: Count, amount = 1): void {
-    for (const tally of this.#tallies()) add(tally, this.#cell, count, amount);
+  #count(count: TallyCounter, amount = 1): void {
+    for (const tally of this.#tallies()) addToCounter(tally, this.#cell, count, amount);
   }
 
-  #tallies(): readonly Tally[] {
+  #tallies(): readonly ReleaseTally[] {
     return [this.#counts.whole, this.#counts.windowsAt(this.#clock.nowMs())[0]];
   }
 }
@@ -193,8 +187,8 @@ export class TrialCounts implements Trials {
     this.#clock = clock;
   }
 
-  begin(facts: TrialFacts): Trial | undefined {
-    const { release, step } = facts;
+  begin(info: TrialInfo): Trial | undefined {
+    const { release, step } = info;
     if (step < firstKeptStep(release)) return undefined;
     const steps = entryOf(this.#releases, releaseNameOf(release), (): Steps => new Map());
     const handlers = entryOf(steps, step, () => new Map<string, CohortCounts>());
@@ -202,22 +196,22 @@ export class TrialCounts implements Trials {
       handlers.has(handler) || handlers.size < countMax
         ? entryOf(handlers, handler, () => new CohortCounts())
         : undefined;
-    const blocker = facts.blocker && find(facts.blocker.handler, BLOCKERS_MAX)?.progress;
+    const blocker = info.blocker && find(info.blocker.handler, BLOCKERS_MAX)?.progress;
     const counts =
-      find(facts.handler) ?? entryOf(handlers, OTHER_HANDLERS, () => new CohortCounts());
-    if (blocker !== undefined) blocker.blocks = facts.blocker?.blocks;
-    return new OpenTrial(facts, counts, blocker, this.#clock);
+      find(info.handler) ?? entryOf(handlers, OTHER_HANDLERS, () => new CohortCounts());
+    if (blocker !== undefined) blocker.blocks = info.blocker?.blocks;
+    return new OpenTrial(info, counts, blocker, this.#clock);
   }
 
   /**
    * Returns this node's counts for a release. Attempts in progress count with their age, so that
    * handlers that hang show up.
    */
-  cohortsOf(releaseName: string): readonly Cohort[] {
+  cohortsOf(releaseName: string): readonly ReleaseCohort[] {
     return [...(this.#releases.get(releaseName) ?? [])].flatMap(([step, handlers]) =>
       [...handlers].map(([handler, counts]) => {
         const whole = [...counts.whole];
-        const recent = sumOf(counts.windowsAt(this.#clock.nowMs()));
+        const recent = sumTallies(counts.windowsAt(this.#clock.nowMs()));
         for (const trial of counts.open) trial.addTo(whole, recent);
         return { step, handler, whole, recent, progress: { ...counts.progress } };
       }),

@@ -2,12 +2,12 @@
 import { formatDuration } from "#base/duration";
 import type { ReleaseFigures, SideFigures } from "#core/api-types/releases";
 import { lastChangeOf, type Release } from "#runtime/schema/release";
-import type { Decision } from "#runtime/schema/release-changes";
+import type { ReleaseDecision } from "#runtime/schema/release-changes";
 import { WAITS_AFTER_RESTORE } from "./after-restore.ts";
 import { chanceOf } from "./chance.ts";
-import { type Finding, type Sample, samplesOf } from "./samples.ts";
-import { findBlocker, findStandstill, hasOutage, stuckOf } from "./standstill.ts";
-import { type Cohort, type Count, totalOf } from "./tally.ts";
+import { type ReleaseFinding, type ReleaseSample, samplesOf } from "./samples.ts";
+import { compareStuckCalls, findBlocker, findStandstill, hasOutage } from "./standstill.ts";
+import { type ReleaseCohort, type TallyCounter, totalOf } from "./tally.ts";
 
 /**
  * A failure rate is worse if it is at least `RATE_FACTOR` times the old side's rate, and at least
@@ -36,11 +36,11 @@ const DOUBTFUL_CHANCE = 0.01;
 const WARNING_CALLS_MIN = 5;
 const GO_ON = "To go on without them, set the next step or promote";
 
-export interface Verdict {
+export interface ReleaseVerdict {
   /** The figures at the current share: first for all handlers together, then for each handler. */
   readonly figures: readonly ReleaseFigures[];
   /** Exactly one of `decision` and `waitsFor` is set. */
-  readonly decision?: Decision;
+  readonly decision?: ReleaseDecision;
   readonly waitsFor?: string;
   /** Describes a problem of the new side that has not led to a rollback. */
   readonly problem?: string | undefined;
@@ -51,18 +51,18 @@ export interface Verdict {
  *
  * A significant difference, a standstill or a blocking call rolls the release back, or makes it
  * wait for an operator if automatic rollback is off. A doubtful difference makes it wait for more
- * calls. Otherwise `goOn` checks whether the step is complete.
+ * calls. Otherwise `advanceOrWait` checks whether the step is complete.
  *
  * @param cohorts the cohorts of all nodes
  * @param isInherited whether the release came from a restore. It can then be rolled back, but does
  *   not advance.
  */
-export function judge(
+export function judgeRelease(
   release: Release,
-  cohorts: readonly Cohort[],
+  cohorts: readonly ReleaseCohort[],
   nowMs: number,
   isInherited = false,
-): Verdict {
+): ReleaseVerdict {
   const samples = samplesOf(release, cohorts);
   const present = samples.filter(
     ({ step, figures }) => step === release.history.length - 1 && !figures.is_recent,
@@ -71,7 +71,7 @@ export function judge(
   const findings = samples
     .flatMap((sample) => findWorse(sample, release.policy.slowdownMax))
     .toSorted((left, right) => left.chance - right.chance);
-  const isBelow = (limit: number, { chance }: Finding) => chance < limit / present.length;
+  const isBelow = (limit: number, { chance }: ReleaseFinding) => chance < limit / present.length;
   const clearOnes = findings.filter((each) =>
     isBelow(CLEAR_CHANCE[each.figures.is_recent ? "recent" : "whole"], each),
   );
@@ -94,7 +94,7 @@ export function judge(
   const doubt = findings.find((each) => isBelow(DOUBTFUL_CHANCE, each));
   const problem = doubt?.text ?? blocker?.text ?? present.flatMap(findAllFailed).at(-1);
   if (isInherited) return { figures, problem, waitsFor: WAITS_AFTER_RESTORE };
-  if (doubt === undefined) return { figures, problem, ...goOn(release, present, nowMs) };
+  if (doubt === undefined) return { figures, problem, ...advanceOrWait(release, present, nowMs) };
   return { figures, problem, waitsFor: `More calls, to tell whether this is chance: ${problem}` };
 }
 
@@ -103,12 +103,12 @@ export function judge(
  *
  * @param present the samples of the current share, starting with the one for all handlers
  */
-function goOn(
+function advanceOrWait(
   release: Release,
-  present: readonly Sample[],
+  present: readonly ReleaseSample[],
   nowMs: number,
-): Omit<Verdict, "figures"> {
-  const { figures, recent, cohorts } = present[0] as Sample;
+): Omit<ReleaseVerdict, "figures"> {
+  const { figures, recent, cohorts } = present[0] as ReleaseSample;
   const { steps, stepMs, callsMin } = release.policy;
   const { percent, atMs } = lastChangeOf(release);
   if (steps.length === 0) {
@@ -130,7 +130,7 @@ function goOn(
   const leftSeconds = Math.ceil((atMs + stepMs - nowMs) / 1_000);
   if (leftSeconds > 0)
     return { waitsFor: `The end of the step, in ${formatDuration(leftSeconds * 1_000)}` };
-  const stuck = stuckOf(recent, percent);
+  const stuck = compareStuckCalls(recent, percent);
   if (stuck.isWorse) return { waitsFor: `Calls that fail or hang to recover: ${stuck.text}` };
   const [unended] = present.slice(1).flatMap((each) => findUnended(each, callsMin));
   if (unended !== undefined) return { waitsFor: `${unended}. ${GO_ON}` };
@@ -144,7 +144,7 @@ function goOn(
  * since slow calls may fail only at their end. So `callsMin` calls must have ended, or half of the
  * handler's calls if that is fewer. The same rule applies separately to calls that suspend.
  */
-function findUnended({ figures, cohorts }: Sample, callsMin: number): readonly string[] {
+function findUnended({ figures, cohorts }: ReleaseSample, callsMin: number): readonly string[] {
   const total = (count: "suspended" | "endedLater") =>
     cohorts.reduce((sum, { progress }) => sum + (progress?.[count] ?? 0), 0);
   const counts = [
@@ -167,7 +167,7 @@ function endedOf({ succeeded, terminal }: SideFigures): number {
  * Returns a warning if nearly all calls on the new side fail, even if the calls or keys are too few
  * for a rollback.
  */
-function findAllFailed({ figures: { new: own, old, handler } }: Sample): readonly string[] {
+function findAllFailed({ figures: { new: own, old, handler } }: ReleaseSample): readonly string[] {
   const badOf = ({ failed, terminal }: SideFigures) => Math.max(failed, terminal);
   const isAllBad = badOf(own) >= Math.max(WARNING_CALLS_MIN, own.calls - 1);
   if (!isAllBad || RATE_FACTOR * badOf(old) > old.calls) return [];
@@ -184,11 +184,19 @@ const RATES = [
 ] as const;
 
 /** Finds the differences that are large enough to matter, whether or not they are significant. */
-function findWorse({ figures, tally }: Sample, slowdownMax: number): readonly Finding[] {
+function findWorse(
+  { figures, tally }: ReleaseSample,
+  slowdownMax: number,
+): readonly ReleaseFinding[] {
   const { new: own, old, percent, handler } = figures;
   if (own.calls === 0 || old.calls === 0) return [];
   const calls = handler === null ? "calls" : `calls of ${handler}`;
-  const found = (amount: Count, base: Count, text: string, isCertain = false): Finding => ({
+  const found = (
+    amount: TallyCounter,
+    base: TallyCounter,
+    text: string,
+    isCertain = false,
+  ): ReleaseFinding => ({
     text: figures.is_recent ? `${text}, in the last two minutes` : text,
     figures,
     chance: isCertain ? 0 : chanceOf(tally, amount, base, percent / 100),

@@ -63,10 +63,10 @@ function awaitedSignals({ awaiting, entries }: RecordedCall): readonly SignalId[
     return signals.filter((signal) => !(typeof signal === "string" ? latest : arrived).has(signal));
   }
   // A running handler may have received a notification and continued without reporting it.
-  const hasNews =
+  const hasArrived =
     signals.some((signal) => arrived.has(signal)) ||
     ids.some((id) => id.kind !== "signal" && awaiting.completions.includes(id.completionId));
-  return hasNews ? [] : signals;
+  return hasArrived ? [] : signals;
 }
 
 /** For a call that has returned, returns the signal that directly precedes its output, if any. */

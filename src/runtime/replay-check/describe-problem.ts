@@ -4,10 +4,10 @@ import type { ReplayedStep, ReplayProblem } from "#core/api-types/replay-check";
 import { describeEntry, traitsOfCommand } from "#core/journal/index";
 import type { InvocationId, JournalEntry } from "#core/model/index";
 import { type RecordedCall, stepsOf } from "./recorded-call.ts";
-import type { Difference } from "./verdict.ts";
+import type { ReplayDifference } from "./verdict.ts";
 
 /** The problem that a replay found in one call. */
-export interface Finding {
+export interface ReplayFinding {
   /**
    * Grouping key: calls with the same problem have the same key, even if their values and ids
    * differ.
@@ -18,8 +18,8 @@ export interface Finding {
 
 export function describeProblem(
   { id, entries }: Pick<RecordedCall, "id" | "entries">,
-  { step, message, attempted: taken, hasThrown }: Difference,
-): Finding {
+  { step, message, attempted: taken, hasThrown }: ReplayDifference,
+): ReplayFinding {
   // Step 0, the input, stands for the call as a whole.
   const entry = step === undefined || step === 0 ? undefined : stepsOf(entries)[step];
   if (entry === undefined) {

@@ -1,7 +1,7 @@
 /** Separates calls that the new code breaks from calls that already fail on their current code. */
 import type { RecordedCall } from "./recorded-call.ts";
-import { type AskRows, listOf } from "./recorded-calls.ts";
-import { type Difference, JOURNAL_MISMATCH } from "./verdict.ts";
+import { type QueryRows, sqlListOf } from "./recorded-calls.ts";
+import { JOURNAL_MISMATCH, type ReplayDifference } from "./verdict.ts";
 
 /** A failed attempt, as read from `sys_journal_events`. */
 export interface OldFailure {
@@ -24,14 +24,14 @@ const HANDLER_ERROR = "RT0007";
 
 /** Reads the last failed attempt of each call that has one. */
 export async function readOldFailures(
-  ask: AskRows,
+  ask: QueryRows,
   ids: readonly string[],
 ): Promise<ReadonlyMap<string, OldFailure>> {
   if (ids.length === 0) return new Map();
   const rows = await ask<EventRow>(
     "SELECT id, after_journal_entry_index, event_json FROM (SELECT id, event_json, " +
       "after_journal_entry_index, row_number() OVER (PARTITION BY id ORDER BY appended_at DESC) " +
-      `AS place FROM sys_journal_events WHERE id IN (${listOf(ids)}) ` +
+      `AS place FROM sys_journal_events WHERE id IN (${sqlListOf(ids)}) ` +
       "AND event_json LIKE '%\"error_code\"%') AS events WHERE place = 1",
   );
   return new Map(
@@ -51,7 +51,7 @@ export function failsAlready(
   {
     journalLength,
     difference,
-  }: { readonly journalLength: number; readonly difference: Difference },
+  }: { readonly journalLength: number; readonly difference: ReplayDifference },
   old: OldFailure | undefined,
 ): boolean {
   // The old code has made progress since its failure.

@@ -10,7 +10,7 @@ import {
 } from "#core/model/index";
 
 /** The signals and completions that a call's handler last reported waiting for. */
-export interface Awaiting {
+export interface AwaitedNotifications {
   readonly signals: readonly SignalId[];
   readonly completions: readonly number[];
   readonly isSuspended: boolean;
@@ -32,7 +32,7 @@ export interface RecordedCall {
    * ended.
    */
   readonly isStopped?: boolean | undefined;
-  readonly awaiting?: Awaiting | undefined;
+  readonly awaiting?: AwaitedNotifications | undefined;
   /** The id of the deployment that the call is pinned to. */
   readonly deployment?: string | undefined;
   readonly idempotencyKey?: string | undefined;
@@ -47,7 +47,7 @@ export interface RecordedCall {
 /**
  * The guard: a step that no handler takes, so any step after the recorded journal mismatches it.
  */
-const END: JournalEntry = {
+const GUARD: JournalEntry = {
   type: COMMAND_TYPES.completeAwakeable,
   body: Buffer.from("\x0a\x11end of the replay", "latin1"),
   appendedAtMs: 0,
@@ -66,12 +66,15 @@ export function stepsOf(entries: readonly JournalEntry[]): readonly JournalEntry
  * handler. The SDK never gets past the guard, so it is still replaying when it stops. It therefore
  * runs no function in `ctx.run`, even if that step's result is missing.
  */
-export function guarded(entries: readonly JournalEntry[], count: number): readonly JournalEntry[] {
+export function guardedJournal(
+  entries: readonly JournalEntry[],
+  count: number,
+): readonly JournalEntry[] {
   let seen = 0;
   const kept = entries.filter(
     ({ type }) => isNotificationType(type) || (type !== COMMAND_TYPES.output && seen++ < count),
   );
-  return [...kept, END];
+  return [...kept, GUARD];
 }
 
 /** Rebuilds the state as the handler first read it, without the handler's later writes. */

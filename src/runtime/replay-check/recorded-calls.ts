@@ -10,16 +10,16 @@ import {
   type SignalId,
   type Uint64Halves,
 } from "#core/model/index";
-import type { Awaiting, RecordedCall } from "./recorded-call.ts";
+import type { AwaitedNotifications, RecordedCall } from "./recorded-call.ts";
 
 /**
  * Runs a SQL query on a cluster and returns the rows. Rejects if the cluster withholds the column
  * `payload`, which the matching `…_length` column reveals.
  */
-export type AskRows = <T>(query: string, payload?: string) => Promise<readonly T[]>;
+export type QueryRows = <T>(query: string, payload?: string) => Promise<readonly T[]>;
 
 /** Selects the calls to replay. */
-export interface CallChoice {
+export interface CallSelection {
   readonly services: readonly string[];
   readonly count: number;
   /** Also selects the calls of other services that run or ran on this deployment. */
@@ -90,17 +90,17 @@ const SHORT_JOURNAL_BYTES_MAX = 64 * 1024;
  * calls of each handler are preferred.
  */
 export async function findCalls(
-  ask: AskRows,
-  choice: CallChoice,
+  ask: QueryRows,
+  choice: CallSelection,
 ): Promise<readonly Omit<RecordedCall, "entries">[]> {
   const { services, count, ids, alsoDeployment, exceptDeployment, onlyDeployment } = choice;
-  const also = alsoDeployment && `OR pinned_deployment_id = ${listOf([alsoDeployment])}`;
-  const chosen = `(target_service_name IN (${listOf(services)}) ${also ?? ""})`;
+  const also = alsoDeployment && `OR pinned_deployment_id = ${sqlListOf([alsoDeployment])}`;
+  const chosen = `(target_service_name IN (${sqlListOf(services)}) ${also ?? ""})`;
   const pinned = (relation: string, id: string | undefined): string =>
-    id === undefined ? "" : `AND pinned_deployment_id ${relation} ${listOf([id])}`;
-  const places = `${pinned("IS DISTINCT FROM", exceptDeployment)} ${pinned("=", onlyDeployment)}`;
+    id === undefined ? "" : `AND pinned_deployment_id ${relation} ${sqlListOf([id])}`;
+  const deploymentFilter = `${pinned("IS DISTINCT FROM", exceptDeployment)} ${pinned("=", onlyDeployment)}`;
   const unfinished = choice.isUnfinished === true ? "AND status <> 'completed'" : "";
-  const named = ids === undefined ? "" : `AND id IN (${listOf(ids)})`;
+  const named = ids === undefined ? "" : `AND id IN (${sqlListOf(ids)})`;
   const columns =
     "id, target_service_name, target_handler_name, target_service_key, target_service_ty, " +
     "pinned_service_protocol_version, created_at, scope, idempotency_key, limit_key, " +
@@ -110,7 +110,7 @@ export async function findCalls(
     `SELECT ${columns}, has_ended FROM (SELECT ${columns}, row_number() OVER (PARTITION BY ` +
       "target_service_name, target_handler_name, status = 'completed' ORDER BY created_at DESC) " +
       "AS place, status = 'completed' AS has_ended FROM sys_invocation " +
-      `WHERE journal_size > 1 AND ${chosen} ${places} ${unfinished} ` +
+      `WHERE journal_size > 1 AND ${chosen} ${deploymentFilter} ${unfinished} ` +
       `${named}) ORDER BY has_ended, place LIMIT ${count}`,
   );
   const origins = await findOrigins(ask, rows);
@@ -143,7 +143,7 @@ export async function findCalls(
   });
 }
 
-function awaitingOf(row: CallRow): Awaiting | undefined {
+function awaitingOf(row: CallRow): AwaitedNotifications | undefined {
   const { status, journal_size: journalLength } = row;
   const said = status === "running" ? row.last_awaiting_on_future_json : undefined;
   const json = row.suspended_waiting_future_json ?? said;
@@ -163,7 +163,7 @@ function awaitingOf(row: CallRow): Awaiting | undefined {
  * still has them. Returns them by id.
  */
 async function findOrigins(
-  ask: AskRows,
+  ask: QueryRows,
   calls: readonly OriginRow[],
 ): Promise<ReadonlyMap<string, OriginRow>> {
   const origins = new Map<string, OriginRow>();
@@ -172,7 +172,7 @@ async function findOrigins(
     const ids = rows.flatMap((row) => row.restarted_from ?? []).filter((id) => !origins.has(id));
     if (ids.length === 0) break;
     rows = await ask<OriginRow>(
-      `SELECT id, created_at, restarted_from FROM sys_invocation WHERE id IN (${listOf(ids)})`,
+      `SELECT id, created_at, restarted_from FROM sys_invocation WHERE id IN (${sqlListOf(ids)})`,
     );
     for (const row of rows) origins.set(row.id, row);
   }
@@ -192,7 +192,7 @@ function earlierSeedsOf(call: OriginRow, origins: ReadonlyMap<string, OriginRow>
 }
 
 /** Formats strings as a comma-separated list of SQL literals. */
-export function listOf(texts: readonly string[]): string {
+export function sqlListOf(texts: readonly string[]): string {
   return texts.map((text) => `'${text.replaceAll("'", "''")}'`).join(", ");
 }
 
@@ -205,7 +205,7 @@ export class JournalTooLong extends Error {}
  * @throws JournalTooLong
  */
 export async function readJournal(
-  ask: AskRows,
+  ask: QueryRows,
   id: string,
   bytesMax = JOURNAL_BYTES_MAX,
 ): Promise<RecordedCall["entries"]> {
@@ -226,12 +226,12 @@ export async function readJournal(
  * Reads the short journals of the given calls in one batch, since a query costs more than a replay.
  */
 export async function readShortJournals(
-  ask: AskRows,
+  ask: QueryRows,
   ids: readonly string[],
   bytesMax = JOURNAL_BYTES_MAX,
 ): Promise<ReadonlyMap<string, RecordedCall["entries"]>> {
   const sizes = await ask<SizeRow>(
-    `SELECT id, sum(raw_length) AS bytes FROM sys_journal WHERE id IN (${listOf(ids)}) GROUP BY id`,
+    `SELECT id, sum(raw_length) AS bytes FROM sys_journal WHERE id IN (${sqlListOf(ids)}) GROUP BY id`,
   );
   const short = sizes
     .filter(({ bytes }) => Number(bytes) <= Math.min(bytesMax, SHORT_JOURNAL_BYTES_MAX))
@@ -239,7 +239,7 @@ export async function readShortJournals(
   if (short.length === 0) return new Map();
   const rows = await ask<EntryRow & Pick<SizeRow, "id">>(
     "SELECT id, entry_type, raw, raw_length FROM sys_journal " +
-      `WHERE id IN (${listOf(short)}) ORDER BY "index"`,
+      `WHERE id IN (${sqlListOf(short)}) ORDER BY "index"`,
     "raw",
   );
   const journals = [...Map.groupBy(rows, ({ id }) => id)];

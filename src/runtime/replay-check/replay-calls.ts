@@ -1,23 +1,23 @@
 import type { CodeNeed, ReplayReport } from "#core/api-types/replay-check";
 import type { InvocationId } from "#core/model/index";
-import { describeProblem, type Finding } from "./describe-problem.ts";
+import { describeProblem, type ReplayFinding } from "./describe-problem.ts";
 import { failsAlready, readOldFailures } from "./old-failures.ts";
 import type { RecordedCall } from "./recorded-call.ts";
 import {
-  type AskRows,
-  type CallChoice,
+  type CallSelection,
   findCalls,
   JournalTooLong,
+  type QueryRows,
   readJournal,
   readShortJournals,
 } from "./recorded-calls.ts";
 import type { ReplayTarget } from "./replay-target.ts";
-import { ReportDraft } from "./report-draft.ts";
-import type { Difference, Verdict } from "./verdict.ts";
+import { ReplayReportDraft } from "./report-draft.ts";
+import type { ReplayDifference, ReplayVerdict } from "./verdict.ts";
 
 /** Says which calls to replay, and against which code. */
-export interface ReplayRequest extends Omit<CallChoice, "services" | "alsoDeployment"> {
-  readonly ask: AskRows;
+export interface ReplayRequest extends Omit<CallSelection, "services" | "alsoDeployment"> {
+  readonly ask: QueryRows;
   /**
    * The calls, schedules and subscriptions that need code, as counted by a node. If they have no
    * steps yet, the check only looks for their handler.
@@ -54,12 +54,12 @@ export class ReplayUnanswered extends Error {}
 interface Broken {
   readonly call: Omit<RecordedCall, "entries">;
   readonly journalLength: number;
-  readonly difference: Difference;
-  readonly finding: Finding;
+  readonly difference: ReplayDifference;
+  readonly finding: ReplayFinding;
 }
 
 /** The number of journals that are read and replayed concurrently. */
-const LANES = 4;
+const CONCURRENCY = 4;
 const BATCH_CALLS_MAX = 50;
 const NOTE_EVERY = 100;
 
@@ -74,10 +74,10 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
     readJournal(ask, id, journalBytesMax).catch(skipIfTooLong);
   const choice = choiceOf(request);
   const calls = choice.services.length === 0 ? [] : [...(await findCalls(ask, choice))];
-  const draft = new ReportDraft();
+  const draft = new ReplayReportDraft();
   let done = 0;
   let hasFailed = false;
-  const batchSize = Math.min(BATCH_CALLS_MAX, Math.ceil(calls.length / LANES));
+  const batchSize = Math.min(BATCH_CALLS_MAX, Math.ceil(calls.length / CONCURRENCY));
   const replayBatch = async (batch: typeof calls): Promise<void> => {
     const ids = batch.map(({ id }) => id);
     const short = isOver() ? undefined : await readShortJournals(ask, ids, journalBytesMax);
@@ -96,7 +96,7 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
     while (calls.length > 0 && !hasFailed) await replayBatch(calls.splice(0, batchSize));
   };
   try {
-    await Promise.all(Array.from({ length: LANES }, replayNext));
+    await Promise.all(Array.from({ length: CONCURRENCY }, replayNext));
   } catch (error) {
     hasFailed = true;
     throw error;
@@ -105,7 +105,7 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
   return draft.finish();
 }
 
-function choiceOf(request: ReplayRequest): CallChoice {
+function choiceOf(request: ReplayRequest): CallSelection {
   const { services, target, replaces } = request;
   if (services !== undefined) return { ...request, services };
   const names = target.manifest.services.map(({ name }) => name);
@@ -121,28 +121,28 @@ async function replayOne(
   { target, onReplayed }: ReplayRequest,
   call: Broken["call"],
   entries: RecordedCall["entries"],
-  draft: ReportDraft,
+  draft: ReplayReportDraft,
 ): Promise<readonly Broken[]> {
   const recorded = { ...call, entries };
-  const verdict: Verdict = await target.replay(recorded).catch((cause: Error) => {
+  const verdict: ReplayVerdict = await target.replay(recorded).catch((cause: Error) => {
     const name = `${call.target.service}/${call.target.handler}`;
     throw new ReplayUnanswered(`${name} cannot repeat ${call.id}: ${cause.message}`, { cause });
   });
-  const facts = { id: call.id, journalLength: entries.length };
+  const info = { id: call.id, journalLength: entries.length };
   if (verdict.kind === "same") {
-    onReplayed?.({ ...facts, problem: undefined });
+    onReplayed?.({ ...info, problem: undefined });
     draft.note(call.target, { example: call.id, count: 1 });
     return [];
   }
   const finding = describeProblem(recorded, verdict);
-  onReplayed?.({ ...facts, problem: finding.details.problem });
+  onReplayed?.({ ...info, problem: finding.details.problem });
   return [{ call, journalLength: entries.length, difference: verdict, finding }];
 }
 
 async function noteBroken(
   { ask, ids, replaces }: ReplayRequest,
   broken: readonly Broken[],
-  draft: ReportDraft,
+  draft: ReplayReportDraft,
 ): Promise<void> {
   // Earlier failures excuse a call, with two exceptions. A user who names calls needs to know
   // whether those calls can continue. And if the call is pinned to the deployment that the new code
@@ -152,8 +152,8 @@ async function noteBroken(
     ask,
     excusable.map(({ call }) => call.id),
   );
-  for (const { call, finding, ...facts } of broken) {
-    const isOld = failsAlready(call, facts, old.get(call.id));
+  for (const { call, finding, ...replay } of broken) {
+    const isOld = failsAlready(call, replay, old.get(call.id));
     draft.note(call.target, { example: call.id, count: 1, finding, isOld });
   }
 }
@@ -164,8 +164,8 @@ async function noteBroken(
  */
 function noteUnstarted(
   { needs = [], target, ids }: ReplayRequest,
-  { services, alsoDeployment, onlyDeployment, exceptDeployment }: CallChoice,
-  draft: ReportDraft,
+  { services, alsoDeployment, onlyDeployment, exceptDeployment }: CallSelection,
+  draft: ReplayReportDraft,
 ): void {
   for (const need of needs) {
     const { kind, service, handler, service_type: type, deployment, count, example } = need;

@@ -14,11 +14,11 @@ import {
 } from "#core/service-protocol/index";
 import type { Transport } from "#runtime/invoker/index";
 import { createTransport, deploymentPath, encodeReplay, fetchOnce } from "#runtime/invoker/index";
-import { guarded, type RecordedCall, stateOf } from "./recorded-call.ts";
-import { judge, type Stop, type Verdict } from "./verdict.ts";
+import { guardedJournal, type RecordedCall, stateOf } from "./recorded-call.ts";
+import { type HandlerStop, judgeReplay, type ReplayVerdict } from "./verdict.ts";
 
 /** Sends a POST request to a deployment, and resolves with the response whatever its status. */
-export type Exchange = (request: {
+export type PostToDeployment = (request: {
   readonly path: string;
   readonly headers: readonly (readonly [name: string, value: string])[];
   readonly body: Uint8Array;
@@ -31,7 +31,7 @@ interface Callee {
   readonly serviceType: ServiceType | null;
 }
 
-interface Run {
+interface RunOptions {
   readonly count: number;
   readonly version: ProtocolVersion;
   /** If undefined, the replay uses the call's own seed. */
@@ -44,12 +44,16 @@ const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
 /** A deployment that recorded calls are replayed against; it need not be registered. */
 export class ReplayTarget {
-  readonly #exchange: Exchange;
+  readonly #exchange: PostToDeployment;
   readonly manifest: Pick<Manifest, "services" | "minProtocolVersion" | "maxProtocolVersion">;
   readonly close: () => Promise<void>;
 
   /** Creates a target for a deployment whose manifest is already known. */
-  constructor(manifest: ReplayTarget["manifest"], exchange: Exchange, close = async () => {}) {
+  constructor(
+    manifest: ReplayTarget["manifest"],
+    exchange: PostToDeployment,
+    close = async () => {},
+  ) {
     this.#exchange = exchange;
     this.manifest = manifest;
     this.close = close;
@@ -90,8 +94,8 @@ export class ReplayTarget {
   }
 
   /** Replays a call to the end of its journal, without running any function in `ctx.run`. */
-  async replay(call: RecordedCall): Promise<Verdict> {
-    const refuse = (message: string): Verdict => ({ kind: "differs", step: 0, message });
+  async replay(call: RecordedCall): Promise<ReplayVerdict> {
+    const refuse = (message: string): ReplayVerdict => ({ kind: "differs", step: 0, message });
     const missing = this.findMissing(call.target);
     if (missing !== undefined) return refuse(missing);
     const { minProtocolVersion: min, maxProtocolVersion: max } = this.manifest;
@@ -103,8 +107,8 @@ export class ReplayTarget {
       chooseVersion({ min, max }, pinned ?? PROTOCOL_VERSION_MAX - 1) ??
       chooseVersion({ min, max }, max);
     if (version === undefined) throw new Error(`It speaks only versions ${min} to ${max}`);
-    const withSeed = (randomSeed?: Uint64Halves): Promise<Verdict> =>
-      judge(call, (count, entries = call.entries) =>
+    const withSeed = (randomSeed?: Uint64Halves): Promise<ReplayVerdict> =>
+      judgeReplay(call, (count, entries = call.entries) =>
         this.#run({ ...call, entries }, { count, version, randomSeed }),
       );
     // The SQL tables do not show which seed a restarted call uses. Try each seed, and keep the
@@ -121,9 +125,9 @@ export class ReplayTarget {
   }
 
   /** Runs the handler with the first `count` steps of a call, and returns how it stopped. */
-  async #run(call: RecordedCall, { count, version, randomSeed }: Run): Promise<Stop> {
+  async #run(call: RecordedCall, { count, version, randomSeed }: RunOptions): Promise<HandlerStop> {
     const { id, target, createdAtMs, idempotencyKey, limitKey } = call;
-    const entries = guarded(call.entries, count);
+    const entries = guardedJournal(call.entries, count);
     const input = {
       ...{ target, entries, createdAtMs, randomSeed, limitKey, idempotencyKey },
       ...{
@@ -156,7 +160,7 @@ export class ReplayTarget {
  * @throws Error if the response has neither an error nor a suspension, which an SDK sends for a
  *   guarded journal
  */
-function stopOf(answer: Uint8Array): Stop {
+function stopOf(answer: Uint8Array): HandlerStop {
   const decoder = new FrameDecoder(ANSWER_BYTES_MAX);
   decoder.push(answer);
   for (let frame = decoder.next(); frame?.kind === "frame"; frame = decoder.next()) {
@@ -166,7 +170,7 @@ function stopOf(answer: Uint8Array): Stop {
   throw new Error("Its answer is cut off, or does not come from an SDK");
 }
 
-function exchangeOver(transport: Transport, uri: string): Exchange {
+function exchangeOver(transport: Transport, uri: string): PostToDeployment {
   return ({ path, ...request }) =>
     fetchOnce(transport, {
       ...request,

@@ -1,10 +1,10 @@
 import type { HandlerReport, ReplayProblem, ReplayReport } from "#core/api-types/replay-check";
-import type { Finding } from "./describe-problem.ts";
+import type { ReplayFinding } from "./describe-problem.ts";
 
 /** The replay outcome of a set of similar calls. */
 interface Outcome extends Pick<ReplayProblem, "example" | "count"> {
   /** Undefined if the calls can continue on the new code. */
-  readonly finding?: Finding | undefined;
+  readonly finding?: ReplayFinding | undefined;
   /** Whether the calls also fail without the new code. */
   readonly isOld?: boolean;
 }
@@ -17,7 +17,7 @@ interface Collected {
 }
 
 /** Builds a replay report, which lists each problem of a handler once, with a count. */
-export class ReportDraft {
+export class ReplayReportDraft {
   skipped = 0;
   unstarted = 0;
   readonly #handlers = new Map<string, Collected>();

@@ -5,7 +5,7 @@ import { findIgnoredSignal } from "./awaited-signals.ts";
 import { type RecordedCall, stepsOf } from "./recorded-call.ts";
 
 /** The result of replaying a recorded call against new code. */
-export type Verdict =
+export type ReplayVerdict =
   /** The new code took the same steps. */
   | { readonly kind: "same" }
   /** The new code took a different step, or failed. */
@@ -22,20 +22,20 @@ export type Verdict =
       readonly hasThrown?: boolean | undefined;
     };
 
-export type Difference = Extract<Verdict, { readonly kind: "differs" }>;
+export type ReplayDifference = Extract<ReplayVerdict, { readonly kind: "differs" }>;
 
 /** The message with which a handler stops when it replays a guarded journal. */
-export type Stop = ErrorMessage | { readonly suspension: Uint8Array };
+export type HandlerStop = ErrorMessage | { readonly suspension: Uint8Array };
 
 /** Runs the handler with the first `count` steps of the call or of `entries`, and the guard. */
-type Rehearse = (count: number, entries?: readonly JournalEntry[]) => Promise<Stop>;
+type Rehearse = (count: number, entries?: readonly JournalEntry[]) => Promise<HandlerStop>;
 
 /**
  * The SDK's error code for a handler that takes a different step than the journal has, or that
  * waits before the journal ends.
  */
 export const JOURNAL_MISMATCH = 570;
-const SAME: Verdict = { kind: "same" };
+const SAME: ReplayVerdict = { kind: "same" };
 const WAITS = "The handler now waits before this step, for something that had not happened by then";
 
 /**
@@ -46,7 +46,7 @@ const WAITS = "The handler now waits before this step, for something that had no
  * step that it does not reach. A handler that waits after the last step passes, unless it ignores a
  * signal of the recorded call.
  */
-export async function judge(call: RecordedCall, rehearse: Rehearse): Promise<Verdict> {
+export async function judgeReplay(call: RecordedCall, rehearse: Rehearse): Promise<ReplayVerdict> {
   const steps = stepsOf(call.entries);
   const count = steps.length;
   const stop = await rehearse(count);
@@ -76,7 +76,7 @@ function ignores(signal: SignalId): string {
 /** Converts the error that the SDK reports for a handler into a difference. */
 export function verdictOf(
   failure: Pick<ErrorMessage, "code" | "message"> & Partial<ErrorMessage>,
-): Difference {
+): ReplayDifference {
   const { code, message, relatedCommandIndex: step, relatedCommandType: type } = failure;
   const name = failure.relatedCommandName ?? "";
   const attempted = type === undefined ? type : { type, name };
@@ -113,7 +113,7 @@ function waitsForRun(failure: ErrorMessage, steps: readonly JournalEntry[]): boo
   return nameOfCommand(step.body) === (failure.relatedCommandName ?? "");
 }
 
-function isAtGuard(stop: Stop, index: number): boolean {
+function isAtGuard(stop: HandlerStop, index: number): boolean {
   if ("suspension" in stop) return false;
   return stop.code === JOURNAL_MISMATCH && stop.relatedCommandIndex === index;
 }

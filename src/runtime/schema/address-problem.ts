@@ -5,7 +5,7 @@ import { type DeploymentAddress, parseDeploymentAddress } from "./deployment-add
  * The result of parsing an address that a user gave: the address, or a message that says what is
  * wrong and what to write instead.
  */
-export type ReadAddress =
+export type AddressParseResult =
   | { readonly ok: true; readonly address: DeploymentAddress }
   | { readonly ok: false; readonly problem: string };
 
@@ -21,7 +21,7 @@ const HOST_WITH_PORT = /^(?:[\w.-]+|\[[0-9a-f:.]+\]):\d+(?:\/|$)/i;
  * Parses the address of a deployment from a request. Drops surrounding whitespace and the fragment,
  * which is never sent. Converts non-ASCII characters to their wire form.
  */
-export function readDeploymentAddress(text: string): ReadAddress {
+export function readDeploymentAddress(text: string): AddressParseResult {
   const uri = text.trim();
   const problem = findProblem(uri);
   if (problem !== undefined) return { ok: false, problem };
@@ -37,7 +37,7 @@ export function readDeploymentAddress(text: string): ReadAddress {
  * Parses the ARN of a Lambda function from a request. The messages about a qualified ARN are
  * Restate's.
  */
-export function readFunctionArn(text: string): ReadAddress {
+export function readFunctionArn(text: string): AddressParseResult {
   const arn = text.trim();
   const address = parseDeploymentAddress(arn);
   if (address?.scheme === "lambda") return { ok: true, address };

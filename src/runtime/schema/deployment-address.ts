@@ -87,11 +87,11 @@ export function parseDeploymentAddress(text: string): DeploymentAddress | undefi
 }
 
 /** Returns a predicate that matches the addresses which reach the same deployment as `uri`. */
-export function matcherOf(uri: string): (other: string) => boolean {
+export function sameAddressMatcher(uri: string): (other: string) => boolean {
   const wanted = parseDeploymentAddress(uri)?.identity;
   if (wanted === undefined) return (other) => other === uri;
-  const [place = ""] = wanted.toLowerCase().split("/", 1);
+  const [authority = ""] = wanted.toLowerCase().split("/", 1);
   // Check the host before parsing: there may be thousands of addresses, and most have another host.
   return (other) =>
-    other.toLowerCase().includes(place) && parseDeploymentAddress(other)?.identity === wanted;
+    other.toLowerCase().includes(authority) && parseDeploymentAddress(other)?.identity === wanted;
 }

@@ -1,11 +1,16 @@
 import { ServerError } from "#core/errors/index";
 import type { DeploymentId, Manifest } from "#core/model/index";
-import { matcherOf } from "./deployment-address.ts";
+import { sameAddressMatcher } from "./deployment-address.ts";
 import { guardUri, revealUri } from "./deployment-secrets.ts";
 import { carrySettings } from "./lasting-settings.ts";
-import { candidatesOf, latestOf, newestOf } from "./latest-services.ts";
+import { canaryDeploymentsOf, latestRevisionsOf, newestRevisionsOf } from "./latest-services.ts";
 import { checkServices } from "./manifest-check.ts";
-import { type ReleaseWish, requireNoSide, startRelease, supersede } from "./release-changes.ts";
+import {
+  type RequestedReleaseSettings,
+  requireNotInRelease,
+  startRelease,
+  supersedeReleases,
+} from "./release-changes.ts";
 import {
   type RemovedDeployment,
   type SchemaDocument,
@@ -41,11 +46,11 @@ export interface DeploymentRegistration extends DeploymentConnection {
    * Set if the deployment is to take a share of calls in a gradual release. In a release, only
    * `isBreakingAllowed` allows breaking changes, and `isForced` does not.
    */
-  readonly release?: ReleaseWish | undefined;
+  readonly release?: RequestedReleaseSettings | undefined;
 }
 
 /** The inputs of a registration that come from the node rather than from the request. */
-export interface RegistrationFacts {
+export interface RegistrationContext {
   /** The id to use if the deployment is new. */
   readonly freshId: DeploymentId;
   readonly nowMs: number;
@@ -85,7 +90,7 @@ function findDeployments(
   routingHeaders: readonly string[],
 ): readonly StoredDeployment[] {
   const wanted = new Map(connection.additionalHeaders);
-  const isSameAddress = matcherOf(connection.uri);
+  const isSameAddress = sameAddressMatcher(connection.uri);
   return document.deployments
     .filter((deployment) => {
       if (!isSameAddress(deployment.uri)) return false;
@@ -106,9 +111,9 @@ function findDeployments(
 export function registerDeployment(
   document: SchemaDocument,
   registration: DeploymentRegistration,
-  facts: RegistrationFacts,
+  context: RegistrationContext,
 ): ChangedSchema {
-  const known = findDeployments(document, registration, facts.routingHeaders);
+  const known = findDeployments(document, registration, context.routingHeaders);
   const present = known[0];
   if (present !== undefined && !registration.isForced) {
     requireRepeatable(document, present, registration.release);
@@ -122,33 +127,33 @@ export function registerDeployment(
         "Delete all but one of them, then try again",
     );
   }
-  const revisions = newestOf(document.deployments);
+  const revisions = newestRevisionsOf(document.deployments);
   const services = checkServices(
     registration.discovered.services,
     (service) => (revisions.get(service)?.service.revision ?? 0) + 1,
   );
   if (!registration.isForced && !registration.isBreakingAllowed) {
-    const latest = latestOf(document);
+    const latest = latestRevisionsOf(document);
     for (const service of services) assertSameType(service, latest.get(service.name)?.service);
   }
   const { isHeld, ...kept }: Partial<StoredDeployment> = present ?? {};
   const deployment: StoredDeployment = {
     ...kept,
     ...storedConnection(registration, registration.discovered),
-    id: present?.id ?? facts.freshId,
+    id: present?.id ?? context.freshId,
     metadata: registration.metadata,
-    createdAtMs: facts.nowMs,
+    createdAtMs: context.nowMs,
     services,
   };
   const outcome = present === undefined ? "created" : "overwritten";
-  const { release: wish, isBreakingAllowed } = registration;
-  if (wish === undefined) {
-    const superseded = supersede(document, deployment);
-    if (present !== undefined) requireNoSide(superseded, present);
+  const { release: requested, isBreakingAllowed } = registration;
+  if (requested === undefined) {
+    const superseded = supersedeReleases(document, deployment);
+    if (present !== undefined) requireNotInRelease(superseded, present);
     return { ...withRegistered(superseded, deployment), outcome };
   }
-  const { fingerprint } = facts;
-  const started = startRelease(document, deployment, { wish, fingerprint, isBreakingAllowed });
+  const { fingerprint } = context;
+  const started = startRelease(document, deployment, { requested, fingerprint, isBreakingAllowed });
   return { document: started, deployment: requireDeployment(started, deployment.id), outcome };
 }
 
@@ -161,11 +166,11 @@ export function registerDeployment(
 export function requireRepeatable(
   document: SchemaDocument,
   known: StoredDeployment,
-  wish: ReleaseWish | undefined,
+  requested: RequestedReleaseSettings | undefined,
 ): void {
   if (known.isHeld !== true) return;
-  if (candidatesOf(document).includes(known)) {
-    if (wish === undefined) requireNoSide(document, known);
+  if (canaryDeploymentsOf(document).includes(known)) {
+    if (requested === undefined) requireNotInRelease(document, known);
     return;
   }
   throw new ServerError(
@@ -209,7 +214,8 @@ export function updateDeployment(
     ...storedConnection(update, discovered),
     services,
   };
-  if (update.isOverwriting) for (const each of [present, deployment]) requireNoSide(document, each);
+  if (update.isOverwriting)
+    for (const each of [present, deployment]) requireNotInRelease(document, each);
   return withRegistered(document, deployment);
 }
 
@@ -256,7 +262,7 @@ export function deleteDeployments(
 ): SchemaDocument {
   if (ids.length === 0) return document;
   const gone = new Set(ids.map((id) => requireDeployment(document, id)));
-  for (const deployment of gone) requireNoSide(document, deployment);
+  for (const deployment of gone) requireNotInRelease(document, deployment);
   const removed = [...gone].map(
     (deployment): RemovedDeployment => ({
       ...deployment,

@@ -27,8 +27,8 @@ export function revealUri({ uri, secretUri }: Address): string {
  * Returns the codec for stored deployments. Without encryption, it stores the full address in
  * `uri`, a form that every version of Stet can read.
  */
-export function deploymentCodec(keeper: SecretEncryptor): SecretCodec<StoredDeployment> {
-  const codec = keeper.codecFor(SCHEMA_DOCUMENT_NAME, secretsOf);
+export function deploymentCodec(secrets: SecretEncryptor): SecretCodec<StoredDeployment> {
+  const codec = secrets.codecFor(SCHEMA_DOCUMENT_NAME, secretsOf);
   return {
     settle: codec.settle,
     read(stored) {

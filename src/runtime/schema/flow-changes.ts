@@ -2,7 +2,7 @@
 
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 import type { SchemaSnapshot } from "./schema-snapshot.ts";
-import { flowPlacesOf, handlerFlowOf } from "./service-flow.ts";
+import { flowDeclarationsOf, handlerFlowOf } from "./service-flow.ts";
 
 /** A handler whose unfinished calls keep their earlier values of some metadata. */
 export interface FlowChange {
@@ -33,10 +33,10 @@ type Values = ReturnType<typeof valuesOf>;
 
 function valuesOf(service: StoredService, handler: StoredHandler) {
   const { limit, cost = [], priority } = handlerFlowOf(service, handler) ?? {};
-  const places = flowPlacesOf({ ...service, handlers: [handler] });
+  const declarations = flowDeclarationsOf({ ...service, handlers: [handler] });
   // Without `stet.limit`, the limit comes from `stet.concurrency` or `stet.rate`, whose changes
   // apply to all calls.
-  const isNamed = places.some(({ texts }) => texts.limit !== undefined);
+  const isNamed = declarations.some(({ texts }) => texts.limit !== undefined);
   return {
     named: isNamed ? limit : undefined,
     cost: cost.toSorted(([left], [right]) => left.localeCompare(right)),

@@ -10,17 +10,17 @@ import {
 import type { HandlerGroup } from "#core/model/group-metadata";
 import { CALLS_UNIT, readFlowSettings } from "#core/model/index";
 import {
+  type LimitLevelRules,
   type LimitRules,
   listSome,
   NAMES_MAX,
   printLimit,
   printTemplate,
-  type RuledLevel,
 } from "./limit-rules.ts";
 import { objectSettingsOf } from "./object-settings.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 import { declaredScopeRule } from "./scope-rule.ts";
-import { flowPlacesOf, handlerFlowOf } from "./service-flow.ts";
+import { flowDeclarationsOf, handlerFlowOf } from "./service-flow.ts";
 
 const TIME_WORDS: Readonly<Record<string, string>> = {
   d: "day",
@@ -101,10 +101,12 @@ export function describeScope(rule: ScopeRule | undefined): readonly string[] {
  * handler.
  */
 function describeShortForms(service: StoredService, rules: LimitRules | undefined) {
-  return flowPlacesOf(service).map((place, at): readonly string[] => {
-    const short = readConcurrencyAndRates(place);
+  return flowDeclarationsOf(service).map((declaration, at): readonly string[] => {
+    const short = readConcurrencyAndRates(declaration);
     if (short === undefined) return [];
-    const path = (at === 0 ? [service.name] : [service.name, place.name]).map(componentOfName);
+    const path = (at === 0 ? [service.name] : [service.name, declaration.name]).map(
+      componentOfName,
+    );
     const pattern = path.join("/");
     const rule = rules?.byRoot.get(path[0] ?? "")?.find((each) => each.pattern === pattern);
     if (rule?.stored !== undefined) {
@@ -130,7 +132,7 @@ function describeFlow(
   const flow = handlerFlowOf(service, handler);
   if (flow === undefined) return [];
   const { limit, cost, used, priority, group } = flow;
-  const isNamed = flowPlacesOf({ ...service, handlers: [handler] }).some(
+  const isNamed = flowDeclarationsOf({ ...service, handlers: [handler] }).some(
     ({ texts }) => texts.limit !== undefined,
   );
   const under = limit && rules ? `, under ${describeRules(rules.levelsOf(limit))}` : "";
@@ -143,7 +145,7 @@ function describeFlow(
   );
 }
 
-function describeRules(levels: readonly RuledLevel[]): string {
+function describeRules(levels: readonly LimitLevelRules[]): string {
   const count = levels.reduce((sum, { rules }) => sum + rules.length, 0);
   const names = levels
     .flatMap(({ rules }) => rules.slice(0, NAMES_MAX))

@@ -7,7 +7,7 @@
 
 export { readDeploymentAddress, readFunctionArn } from "./address-problem.ts";
 export type { SchemaDefaults, SchemaMaxima } from "./defaults.ts";
-export { limited } from "./defaults.ts";
+export { capAtMaximum } from "./defaults.ts";
 export type { LambdaAddress, UrlAddress } from "./deployment-address.ts";
 export { parseDeploymentAddress } from "./deployment-address.ts";
 export type {
@@ -20,9 +20,9 @@ export { guardUri, revealUri } from "./deployment-secrets.ts";
 export { findFlowChanges } from "./flow-changes.ts";
 export type { ServiceRevision } from "./latest-services.ts";
 export { globOf } from "./limit-rules.ts";
-export { limitSnapshot } from "./limit-snapshot.ts";
+export { filterSnapshot } from "./limit-snapshot.ts";
 export { resolveServiceOptions, statePreloadOf } from "./resolve.ts";
-export type { Rule, RuleBook, RulePrecondition, RuleWrite } from "./rule-book.ts";
+export type { FlowRule, RuleDocument, RulePrecondition, RuleWrite } from "./rule-book.ts";
 export { findPatternProblem, nameOfRule } from "./rule-book.ts";
 export { RuleRegistry } from "./rule-registry.ts";
 export type { StoredDeployment, StoredHandler, StoredService } from "./schema-document.ts";

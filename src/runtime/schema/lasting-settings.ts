@@ -5,7 +5,7 @@
 import { formatDuration } from "#base/duration";
 import { ServerError } from "#core/errors/index";
 import { PERSISTENT_SETTINGS } from "#core/model/object-settings";
-import { latestOf, releasedOf } from "./latest-services.ts";
+import { latestRevisionsOf, stableDeploymentsOf } from "./latest-services.ts";
 import { objectSettingsOf } from "./object-settings.ts";
 import type { SchemaDocument, StoredService } from "./schema-document.ts";
 
@@ -25,10 +25,10 @@ export function withoutSettings(service: StoredService, names: readonly string[]
  *   operator set
  */
 export function carrySettings(before: SchemaDocument, after: SchemaDocument): SchemaDocument {
-  const earlier = latestOf(before);
-  const known = new Set(releasedOf(before).flatMap(({ services }) => services));
+  const earlier = latestRevisionsOf(before);
+  const known = new Set(stableDeploymentsOf(before).flatMap(({ services }) => services));
   const replaced = new Map<StoredService, StoredService>();
-  for (const [name, { service }] of latestOf(after)) {
+  for (const [name, { service }] of latestRevisionsOf(after)) {
     const old = earlier.get(name)?.service;
     if (old === service || old?.type !== "virtual-object" || service.type !== old.type) continue;
     const carried = withSettingsOf(old, service);

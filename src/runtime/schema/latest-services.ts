@@ -8,7 +8,7 @@ export interface ServiceRevision {
 }
 
 /** The highest revision of each service among these deployments. */
-export function newestOf(
+export function newestRevisionsOf(
   deployments: readonly StoredDeployment[],
 ): ReadonlyMap<string, ServiceRevision> {
   const newest = new Map<string, ServiceRevision>();
@@ -26,12 +26,12 @@ export function newestOf(
  * Returns the deployments that can be the latest of a service: all except those with an unpromoted
  * release.
  */
-export function releasedOf({ deployments }: SchemaDocument): readonly StoredDeployment[] {
+export function stableDeploymentsOf({ deployments }: SchemaDocument): readonly StoredDeployment[] {
   return deployments.filter(({ isHeld }) => isHeld !== true);
 }
 
 /** Returns the new deployments of running releases. No two of them have a service in common. */
-export function candidatesOf(document: SchemaDocument): readonly StoredDeployment[] {
+export function canaryDeploymentsOf(document: SchemaDocument): readonly StoredDeployment[] {
   const ids = (document.releases ?? []).filter(isRunning).map((each) => each.deploymentId);
   return document.deployments.filter(({ id }) => ids.includes(id));
 }
@@ -40,8 +40,10 @@ export function candidatesOf(document: SchemaDocument): readonly StoredDeploymen
  * Returns, for each service, the revision whose settings apply to new calls. The revision of a
  * running release is used only if no other deployment has the service.
  */
-export function latestOf(document: SchemaDocument): ReadonlyMap<string, ServiceRevision> {
-  const released = newestOf(releasedOf(document));
-  const added = [...newestOf(candidatesOf(document))].filter(([name]) => !released.has(name));
+export function latestRevisionsOf(document: SchemaDocument): ReadonlyMap<string, ServiceRevision> {
+  const released = newestRevisionsOf(stableDeploymentsOf(document));
+  const added = [...newestRevisionsOf(canaryDeploymentsOf(document))].filter(
+    ([name]) => !released.has(name),
+  );
   return added.length === 0 ? released : new Map([...released, ...added]);
 }

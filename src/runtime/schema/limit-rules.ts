@@ -3,12 +3,12 @@ import { fitsPattern } from "#base/fits-pattern";
 import type { Template } from "#core/model/call-template";
 import { CALLS_UNIT, type FlowLimits, readFlowSettings } from "#core/model/index";
 import { printBudget, printRate } from "#core/model/rate-text";
-import type { Rule } from "./rule-book.ts";
+import type { FlowRule } from "./rule-book.ts";
 import type { StoredService } from "./schema-document.ts";
 import { impliedRules } from "./service-flow.ts";
 
 /** A stored rule, or a rule that `stet.concurrency` and `stet.rate` imply. */
-export interface KnownRule {
+export interface StoredOrImpliedRule {
   /** The pattern in its stored form, in which components may be hashes. */
   readonly pattern: string;
   /** The pattern as its author wrote it. */
@@ -16,7 +16,7 @@ export interface KnownRule {
   /** The components of `name`, split at slashes. */
   readonly parts: readonly string[];
   /** The stored rule, or undefined if the rule is implied by metadata. */
-  readonly stored: Rule | undefined;
+  readonly stored: FlowRule | undefined;
   /**
    * The rule's rates and budgets in units other than calls, each with a text like `rate
    * 5tokens/1m`.
@@ -27,13 +27,13 @@ export interface KnownRule {
 /**
  * The rules that may apply to one level of a limit. Handlers with the same level share one object.
  */
-export interface RuledLevel {
+export interface LimitLevelRules {
   /** The level's path with `*` for each field, such as `openai/*`. */
   readonly path: string;
   /** All rules that may match, including disabled rules. */
-  readonly rules: readonly KnownRule[];
+  readonly rules: readonly StoredOrImpliedRule[];
   /** The enabled rules, grouped by the unit that they count. */
-  readonly counting: ReadonlyMap<string, readonly KnownRule[]>;
+  readonly counting: ReadonlyMap<string, readonly StoredOrImpliedRule[]>;
 }
 
 const HASH = /^[\da-f]{32}$/;
@@ -43,11 +43,11 @@ const HASH = /^[\da-f]{32}$/;
  * level, since there may be thousands of rules.
  */
 export class LimitRules {
-  readonly all: readonly KnownRule[];
-  readonly byRoot: ReadonlyMap<string, readonly KnownRule[]>;
-  readonly #levels = new Map<string, RuledLevel>();
+  readonly all: readonly StoredOrImpliedRule[];
+  readonly byRoot: ReadonlyMap<string, readonly StoredOrImpliedRule[]>;
+  readonly #levels = new Map<string, LimitLevelRules>();
 
-  constructor(services: readonly StoredService[], rules: readonly Rule[]) {
+  constructor(services: readonly StoredService[], rules: readonly FlowRule[]) {
     const taken = new Set(rules.map(({ pattern }) => pattern));
     const implied = impliedRules(services).filter(({ pattern }) => !taken.has(pattern));
     this.all = [
@@ -65,13 +65,13 @@ export class LimitRules {
   }
 
   /** Returns the levels of a limit to which at least one rule may apply. */
-  levelsOf(limit: readonly Template[]): readonly RuledLevel[] {
+  levelsOf(limit: readonly Template[]): readonly LimitLevelRules[] {
     const globs = limit.map(globOf);
     const levels = globs.map((_, at) => this.#levelOf(globs.slice(0, at + 1)));
     return levels.filter(({ rules }) => rules.length > 0);
   }
 
-  #levelOf(globs: readonly string[]): RuledLevel {
+  #levelOf(globs: readonly string[]): LimitLevelRules {
     const path = globs.join("/");
     const known = this.#levels.get(path);
     if (known !== undefined) return known;
@@ -80,7 +80,7 @@ export class LimitRules {
       ? this.all
       : (this.byRoot.get(root) ?? []).concat(this.byRoot.get("*") ?? []);
     const rules = near.filter(({ parts }) => mayMatch(parts, globs));
-    const counting = new Map<string, KnownRule[]>();
+    const counting = new Map<string, StoredOrImpliedRule[]>();
     for (const rule of rules.filter(({ stored }) => stored?.disabled !== true)) {
       for (const { unit } of rule.amounts) {
         if (!counting.get(unit)?.push(rule)) counting.set(unit, [rule]);
@@ -92,7 +92,7 @@ export class LimitRules {
   }
 }
 
-function amountsOf(flow: FlowLimits | undefined): KnownRule["amounts"] {
+function amountsOf(flow: FlowLimits | undefined): StoredOrImpliedRule["amounts"] {
   const { rates = [], budgets = [] } = flow ?? {};
   return [
     ...rates.map((rate) => ({ unit: rate.unit, text: `rate ${printRate(rate)}` })),

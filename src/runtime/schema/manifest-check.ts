@@ -119,10 +119,10 @@ function checkContentType(handler: ManifestHandler): void {
   }
 }
 
-function checkJsonSchema(place: string, schema: unknown): void {
+function checkJsonSchema(subject: string, schema: unknown): void {
   if (schema === undefined) return;
   const problem = findJsonSchemaProblem(schema);
-  if (problem !== undefined) refuse(`the json schema for ${place} is invalid: ${problem}`);
+  if (problem !== undefined) refuse(`the json schema for ${subject} is invalid: ${problem}`);
 }
 
 function normaliseRetry(options: ManifestService["options"]): ManifestService["options"] {

@@ -13,7 +13,7 @@ import { printLimit } from "./limit-rules.ts";
 import { objectSettingsOf, objectSettingText } from "./object-settings.ts";
 import type { StoredService } from "./schema-document.ts";
 import { declaredScopeRule, SCOPE_METADATA } from "./scope-rule.ts";
-import { flowPlacesOf, handlerFlowOf } from "./service-flow.ts";
+import { flowDeclarationsOf, handlerFlowOf } from "./service-flow.ts";
 
 export const KNOWN_NAMES: readonly string[] = [
   ...FLOW_METADATA.map((field) => `stet.${field}`),
@@ -43,15 +43,18 @@ const TEMPLATE_FIELDS = ["limit", "cost", "used", "group"] as const;
 /**
  * Returns a warning for each `stet.*` name that has no effect, because it is unknown or misplaced.
  */
-export function findIdleMetadata({ service, deployment }: ServiceRevision): readonly string[] {
-  const places = [
+export function findIneffectiveMetadata({
+  service,
+  deployment,
+}: ServiceRevision): readonly string[] {
+  const declarations = [
     { where: `service ${service.name}`, metadata: service.metadata },
     ...service.handlers.map(({ name, metadata }) => {
       return { where: `handler ${service.name}/${name}`, metadata };
     }),
   ];
   return [
-    ...places.flatMap(({ where, metadata }) => [
+    ...declarations.flatMap(({ where, metadata }) => [
       ...ourNames(metadata)
         .filter((name) => !KNOWN_NAMES.includes(name))
         .map((name) => describeUnknown(name, where)),
@@ -104,7 +107,7 @@ function findLonelyNames(service: StoredService): readonly string[] {
     objectSettingText(service, "on_expiry") !== undefined &&
     objectSettingText(service, "expires_after") === undefined &&
     options.expires_after === undefined;
-  const [general, ...own] = flowPlacesOf(service);
+  const [general, ...own] = flowDeclarationsOf(service);
   const lacksPolicy =
     general?.texts.group !== undefined &&
     !own.some(({ isUncombined }) => isUncombined) &&
@@ -120,25 +123,25 @@ function findLonelyNames(service: StoredService): readonly string[] {
  */
 export function findUnclearFields(service: StoredService): readonly string[] {
   const hasScopeRule = declaredScopeRule(service) !== undefined;
-  const found = flowPlacesOf(service).flatMap(({ name, texts }, at) => {
+  const found = flowDeclarationsOf(service).flatMap(({ name, texts }, at) => {
     const where = at === 0 ? `service ${name}` : `handler ${service.name}/${name}`;
     return TEMPLATE_FIELDS.flatMap((field) => {
       const template = compileTemplate(texts[field] ?? "");
-      const place = `in stet.${field} of the ${where}`;
+      const location = `in stet.${field} of the ${where}`;
       const source = field === "used" ? "result" : "input";
       return (template.ok ? template.value : []).flatMap((part) => {
         if (typeof part === "string") return [];
         if (part.kind === "scope" && (field === "limit" || field === "group")) {
           if (hasScopeRule) return [];
           return (
-            `{scope} ${place} is the scope of the call, but the service neither requires nor ` +
+            `{scope} ${location} is the scope of the call, but the service neither requires nor ` +
             `inherits one. Add ${SCOPE_METADATA} = "confined", or write {$.scope} for the ` +
             "member of the input"
           );
         }
         if (part.kind === "key" || part.kind === "header" || part.text.startsWith("$")) return [];
         const path = /^[.[]/.test(part.text) ? `$${part.text}` : `$.${part.text}`;
-        return `{${part.text}} ${place} reads the ${source}. Write {${path}} to say so`;
+        return `{${part.text}} ${location} reads the ${source}. Write {${path}} to say so`;
       });
     });
   });
@@ -150,7 +153,7 @@ export function findUnclearFields(service: StoredService): readonly string[] {
  * unrelated callers would then share a result.
  */
 function findFixedGroups(service: StoredService): readonly string[] {
-  return flowPlacesOf(service).flatMap(({ name, texts: { group = ALL_KEYS } }, at) => {
+  return flowDeclarationsOf(service).flatMap(({ name, texts: { group = ALL_KEYS } }, at) => {
     const where = at === 0 ? `service ${name}` : `handler ${service.name}/${name}`;
     const path = /\$[.[][^\s/,]*/.exec(group.replaceAll(/\{[^{}]*\}/g, " "))?.[0];
     if (path === undefined && (group.includes("{") || group === ALL_KEYS)) return [];

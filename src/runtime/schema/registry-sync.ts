@@ -8,10 +8,10 @@ export interface RegistrySyncOptions {
   /** The other nodes of the cluster. */
   peers(): readonly { readonly nodeId: number; readonly isAlive: boolean }[];
   /** Calls `reach` on another node. */
-  tell(nodeId: number, version: number, timeoutMs: number): Promise<unknown>;
+  notify(nodeId: number, version: number, timeoutMs: number): Promise<unknown>;
 }
 
-const PATIENCE_MS = 2_000;
+const SYNC_TIMEOUT_MS = 2_000;
 /**
  * The minimum pause between two reads of the registry, however many calls name unknown services.
  */
@@ -38,10 +38,10 @@ export class RegistrySync {
 
   /** Waits until all responsive nodes have this node's version of the registry. Never rejects. */
   async spread(): Promise<void> {
-    const { registry, peers, tell } = this.#options;
+    const { registry, peers, notify } = this.#options;
     const { version } = registry.view();
     const alive = peers().filter(({ isAlive }) => isAlive);
-    await Promise.allSettled(alive.map(({ nodeId }) => tell(nodeId, version, PATIENCE_MS)));
+    await Promise.allSettled(alive.map(({ nodeId }) => notify(nodeId, version, SYNC_TIMEOUT_MS)));
   }
 
   /** Waits until this node has at least `version`, which another node has written. */
@@ -66,6 +66,6 @@ export class RegistrySync {
       this.#mayRead = read.then(() => sleep(scheduler, READ_PAUSE_MS));
       return read;
     });
-    return (await withTimeout(scheduler, PATIENCE_MS, this.#nextRead)) ?? false;
+    return (await withTimeout(scheduler, SYNC_TIMEOUT_MS, this.#nextRead)) ?? false;
   }
 }

@@ -2,7 +2,7 @@
 import { ServerError } from "#core/errors/index";
 import type { DeploymentId } from "#core/model/index";
 import { carrySettings } from "./lasting-settings.ts";
-import { newestOf, releasedOf } from "./latest-services.ts";
+import { newestRevisionsOf, stableDeploymentsOf } from "./latest-services.ts";
 import {
   DEFAULT_POLICY,
   isRunning,
@@ -12,7 +12,7 @@ import {
   type ReleasePolicy,
   releaseNameOf,
 } from "./release.ts";
-import { checkSides } from "./release-check.ts";
+import { checkReleaseCompatibility } from "./release-check.ts";
 import { type SchemaDocument, type StoredDeployment, withDeployment } from "./schema-document.ts";
 
 const RUNNING_MAX = 64;
@@ -28,21 +28,21 @@ const CHANGES_MAX = 100;
  * The settings that an operator requests for a release. With `percent`, Stet takes no automatic
  * steps.
  */
-export interface ReleaseWish extends Partial<ReleasePolicy> {
+export interface RequestedReleaseSettings extends Partial<ReleasePolicy> {
   readonly percent?: number;
 }
 
 interface Choice {
-  readonly wish: ReleaseWish;
+  readonly requested: RequestedReleaseSettings;
   /** The fingerprint of the cluster that received the operator's request. */
   readonly fingerprint?: string | undefined;
 }
 
 /**
- * A decision to change a release's share or to end the release. `decide` adds the time and the
+ * A decision to change a release's share or to end the release. `applyReleaseDecision` adds the time and the
  * state.
  */
-export type Decision = Pick<ReleaseChange, "by" | "reason" | "figures"> &
+export type ReleaseDecision = Pick<ReleaseChange, "by" | "reason" | "figures"> &
   ({ readonly to: "promoted" | "rolled-back" | "superseded" } | { readonly to: number });
 
 /** The last release of a deployment. */
@@ -79,14 +79,14 @@ export function requireRelease(document: SchemaDocument, id: string): Release {
 export function startRelease(
   document: SchemaDocument,
   deployment: StoredDeployment,
-  { wish, fingerprint, isBreakingAllowed }: Choice & { readonly isBreakingAllowed: boolean },
+  { requested, fingerprint, isBreakingAllowed }: Choice & { readonly isBreakingAllowed: boolean },
 ): SchemaDocument {
   const { id, uri, services, createdAtMs: nowMs } = deployment;
-  requireRoom(document, deployment);
-  const latest = newestOf(releasedOf(document));
+  requireStartable(document, deployment);
+  const latest = newestRevisionsOf(stableDeploymentsOf(document));
   const oldIds = new Set(services.flatMap(({ name }) => latest.get(name)?.deployment.id ?? []));
-  const policy = policyOf(DEFAULT_POLICY, wish);
-  const percent = wish.percent ?? policy.steps[0] ?? 0;
+  const policy = policyOf(DEFAULT_POLICY, requested);
+  const percent = requested.percent ?? policy.steps[0] ?? 0;
   const earlier = findRelease(document, id);
   const atMs = Math.max(Math.floor(nowMs), (earlier?.history[0].atMs ?? 0) + 1);
   const release: Release = {
@@ -95,7 +95,7 @@ export function startRelease(
     services: services.map(({ name }) => name),
     oldDeploymentIds: [...oldIds],
     policy,
-    notes: oldIds.size === 0 ? [] : checkSides(services, latest, isBreakingAllowed),
+    notes: oldIds.size === 0 ? [] : checkReleaseCompatibility(services, latest, isBreakingAllowed),
     history: [{ atMs, state: "running", percent, by: "operator" }],
     announcedCount: 1,
     chosenIn: fingerprint,
@@ -107,16 +107,21 @@ export function startRelease(
   // Compute the promotion even if it is not used, so that a release that could not be promoted is
   // refused now.
   const reason = "No other deployment has its services";
-  const promoted = decide(started, release, { to: "promoted", by: "stet", reason }, nowMs);
+  const promoted = applyReleaseDecision(
+    started,
+    release,
+    { to: "promoted", by: "stet", reason },
+    nowMs,
+  );
   return oldIds.size === 0 ? promoted : started;
 }
 
-function requireRoom(document: SchemaDocument, deployment: StoredDeployment): void {
+function requireStartable(document: SchemaDocument, deployment: StoredDeployment): void {
   const [other] = runningBeside(document, deployment);
   if (other !== undefined) throw stillRunning(other);
   if ((document.releases ?? []).filter(isRunning).length >= RUNNING_MAX)
     throw new ServerError("REGISTRY_FULL", `A cluster can have ${RUNNING_MAX} running releases`);
-  if (!releasedOf(document).some(({ id }) => id === deployment.id)) return;
+  if (!stableDeploymentsOf(document).some(({ id }) => id === deployment.id)) return;
   throw new ServerError(
     "RELEASE_INCOMPATIBLE",
     `The deployment '${deployment.id}' at this address has taken calls without a share. ` +
@@ -140,16 +145,19 @@ function stillRunning({ deploymentId }: Release): ServerError {
   return new ServerError("RELEASE_RUNNING", text);
 }
 
-function policyOf(present: ReleasePolicy, { percent, ...wish }: ReleaseWish): ReleasePolicy {
-  return { ...present, ...wish, ...(percent !== undefined && { steps: [] }) };
+function policyOf(
+  present: ReleasePolicy,
+  { percent, ...requested }: RequestedReleaseSettings,
+): ReleasePolicy {
+  return { ...present, ...requested, ...(percent !== undefined && { steps: [] }) };
 }
 
 /** Ends the running releases that are superseded by a deployment registered without a share. */
-export function supersede(document: SchemaDocument, by: StoredDeployment): SchemaDocument {
+export function supersedeReleases(document: SchemaDocument, by: StoredDeployment): SchemaDocument {
   const reason = `${by.id} was registered without a share`;
   const decision = { to: "superseded", by: "operator", reason } as const;
   return runningBeside(document, by).reduce(
-    (changed, release) => decide(changed, release, decision, by.createdAtMs),
+    (changed, release) => applyReleaseDecision(changed, release, decision, by.createdAtMs),
     document,
   );
 }
@@ -159,10 +167,10 @@ export function supersede(document: SchemaDocument, by: StoredDeployment): Schem
  *
  * @throws ServerError `RELEASE_RUNNING` if it is a side of a running release, or may become one
  */
-export function requireNoSide(document: SchemaDocument, deployment: StoredDeployment): void {
+export function requireNotInRelease(document: SchemaDocument, deployment: StoredDeployment): void {
   const releases = runningBeside(document, deployment);
   if (releases.length === 0) return;
-  const latest = newestOf(releasedOf(document));
+  const latest = newestRevisionsOf(stableDeploymentsOf(document));
   const release = releases.find(
     ({ deploymentId, services }) =>
       deploymentId === deployment.id ||
@@ -178,20 +186,20 @@ export function requireNoSide(document: SchemaDocument, deployment: StoredDeploy
  */
 export function adjustRelease(
   document: SchemaDocument,
-  { id, wish, fingerprint }: Choice & { readonly id: DeploymentId },
+  { id, requested, fingerprint }: Choice & { readonly id: DeploymentId },
   nowMs: number,
 ): SchemaDocument {
   const present = requireRelease(document, id);
   requireRunning(present);
-  const to = wish.percent ?? wish.steps?.[0];
+  const to = requested.percent ?? requested.steps?.[0];
   // Only a share or steps confirm that a restored release should continue. A new threshold does
   // not.
   const chosenIn = to === undefined ? present.chosenIn : fingerprint;
-  const release = { ...present, policy: policyOf(present.policy, wish), chosenIn };
+  const release = { ...present, policy: policyOf(present.policy, requested), chosenIn };
   const changed = withRelease(document, release);
   // If the share is unchanged, the current step continues and keeps its figures.
   if (to === undefined || to === lastChangeOf(release).percent) return changed;
-  return decide(changed, release, { to, by: "operator" }, nowMs);
+  return applyReleaseDecision(changed, release, { to, by: "operator" }, nowMs);
 }
 
 /**
@@ -200,10 +208,10 @@ export function adjustRelease(
  *
  * @throws ServerError `RELEASE_ENDED`, `REGISTRY_FULL`, or any error of `carrySettings`
  */
-export function decide(
+export function applyReleaseDecision(
   document: SchemaDocument,
   release: Release,
-  { to, ...grounds }: Decision,
+  { to, ...grounds }: ReleaseDecision,
   nowMs: number,
 ): SchemaDocument {
   const last = lastChangeOf(release);

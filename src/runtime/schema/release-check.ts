@@ -30,7 +30,7 @@ interface Difference {
  * @param latest the revisions that currently take all calls
  * @throws ServerError `RELEASE_INCOMPATIBLE`
  */
-export function checkSides(
+export function checkReleaseCompatibility(
   services: readonly StoredService[],
   latest: ReadonlyMap<string, ServiceRevision>,
   isBreakingAllowed: boolean,

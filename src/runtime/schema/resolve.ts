@@ -6,7 +6,7 @@ import {
   type PartialServiceOptions,
   type ServiceOptions,
 } from "#core/model/index";
-import { limited, type SchemaDefaults } from "./defaults.ts";
+import { capAtMaximum, type SchemaDefaults } from "./defaults.ts";
 import type { StoredDeployment, StoredHandler, StoredService } from "./schema-document.ts";
 import { declaredScopeRule } from "./scope-rule.ts";
 import { handlerFlowOf } from "./service-flow.ts";
@@ -18,15 +18,18 @@ import type {
   RetryPolicy,
 } from "./types.ts";
 
-export interface HandlerPlace {
+export interface DeployedHandler {
   readonly deployment: StoredDeployment;
   readonly service: StoredService;
   readonly handler: StoredHandler;
 }
 
 /** Applies the options of the service and the defaults of the server to a handler. */
-export function resolveHandler(place: HandlerPlace, defaults: SchemaDefaults): ResolvedHandler {
-  const { deployment, service, handler } = place;
+export function resolveHandler(
+  deployed: DeployedHandler,
+  defaults: SchemaDefaults,
+): ResolvedHandler {
+  const { deployment, service, handler } = deployed;
   return {
     service: service.name,
     serviceType: service.type,
@@ -34,7 +37,7 @@ export function resolveHandler(place: HandlerPlace, defaults: SchemaDefaults): R
     handlerType: handler.type,
     deploymentId: deployment.id,
     revision: service.revision,
-    options: resolveOptions(place, defaults),
+    options: resolveOptions(deployed, defaults),
     inputRules: inputRulesOf(handler.input),
     output: outputRuleOf(handler.output),
     flow: handlerFlowOf(service, handler),
@@ -59,10 +62,10 @@ export function resolveServiceOptions(
   });
 }
 
-function resolveOptions(place: HandlerPlace, defaults: SchemaDefaults): HandlerOptions {
-  return merge([place.handler.options, place.service.options], {
+function resolveOptions(deployed: DeployedHandler, defaults: SchemaDefaults): HandlerOptions {
+  return merge([deployed.handler.options, deployed.service.options], {
     defaults,
-    isRequestResponse: place.deployment.protocolMode === "request-response",
+    isRequestResponse: deployed.deployment.protocolMode === "request-response",
   });
 }
 
@@ -80,7 +83,7 @@ function merge(layers: readonly ManifestOptions[], options: MergeOptions): Handl
   }
   return {
     ...(mapSettings(({ key }) => {
-      return limited(first(key) ?? fallbacks[key], key, defaults.maxima);
+      return capAtMaximum(first(key) ?? fallbacks[key], key, defaults.maxima);
     }) as ServiceOptions),
     // A private service hides all its handlers; a public one may hide some.
     public: layers.every((layer) => layer.public !== false),

@@ -12,8 +12,8 @@ import {
 } from "#core/model/index";
 import { findScopeNameProblem } from "#core/model/scope-name";
 
-export const RULE_BOOK_DOCUMENT_NAME = "schema/rules";
-export const RULE_BOOK_BYTES_MAX = 8 * 1024 * 1024;
+export const RULE_DOCUMENT_NAME = "schema/rules";
+export const RULE_DOCUMENT_BYTES_MAX = 8 * 1024 * 1024;
 /** The maximum number of rules. A write that would exceed it is refused. */
 export const RULES_MAX = 10_000;
 /** The maximum number of queues that can be paused at the same time. */
@@ -27,7 +27,7 @@ const COMPONENTS_MAX = 3;
 const FORMAT_VERSION = 1;
 
 /** A flow-control rule: how many invocations of a scope or limit key may run, and when. */
-export interface Rule extends Partial<PartialRuleLimits> {
+export interface FlowRule extends Partial<PartialRuleLimits> {
   /** The pattern `scope`, `scope/l1` or `scope/l1/l2`, in which each part is a literal or `*`. */
   readonly pattern: string;
   /**
@@ -50,16 +50,16 @@ export interface Rule extends Partial<PartialRuleLimits> {
 }
 
 /** The stored document with all flow control rules and paused queues. It is immutable. */
-export interface RuleBook {
+export interface RuleDocument {
   /** Increases by one with every change of a rule. */
   readonly version: number;
-  readonly rules: readonly Rule[];
+  readonly rules: readonly FlowRule[];
   /** Ids of queues that an operator has paused. */
   readonly pausedQueues: readonly string[];
 }
 
 /** The fields of a rule that its author sets. */
-type RuleContent = Required<Omit<Rule, "version" | "lastModifiedMs">>;
+type RuleContent = Required<Omit<FlowRule, "version" | "lastModifiedMs">>;
 
 export interface RuleWrite extends Omit<RuleContent, "flow" | "set" | "written"> {
   /** If omitted, the rule keeps its current text. */
@@ -85,10 +85,10 @@ export interface RuleDeletion {
   readonly expectedVersion: number | undefined;
 }
 
-export const EMPTY_RULE_BOOK: RuleBook = { version: 0, rules: [], pausedQueues: [] };
+export const EMPTY_RULE_DOCUMENT: RuleDocument = { version: 0, rules: [], pausedQueues: [] };
 
 /** Returns a rule's pattern as its author wrote it, for display. */
-export function nameOfRule({ pattern, written }: Pick<Rule, "pattern" | "written">): string {
+export function nameOfRule({ pattern, written }: Pick<FlowRule, "pattern" | "written">): string {
   return written ?? pattern;
 }
 
@@ -110,16 +110,16 @@ export function findPatternProblem(pattern: string): string | undefined {
  * @throws ServerError `INVALID_ARGUMENT`, `RULE_PRECONDITION_FAILED`, `RULE_BOOK_FULL`
  */
 export function putRules(
-  book: RuleBook,
+  document: RuleDocument,
   writes: readonly RuleWrite[],
   nowMs: number,
-): { readonly book: RuleBook; readonly rules: readonly Rule[] } {
-  const rules = new Map(book.rules.map((rule) => [rule.pattern, rule]));
+): { readonly document: RuleDocument; readonly rules: readonly FlowRule[] } {
+  const rules = new Map(document.rules.map((rule) => [rule.pattern, rule]));
   let isChanged = false;
   for (const write of writes) {
     const present = rules.get(write.pattern);
     assertPrecondition(nameOfRule(write), write.precondition, present);
-    const rule = ruleAfter(write, present, { bookVersion: book.version + 1, nowMs });
+    const rule = ruleAfter(write, present, { documentVersion: document.version + 1, nowMs });
     if (rule === present) continue;
     rules.set(write.pattern, rule);
     isChanged = true;
@@ -136,7 +136,9 @@ export function putRules(
     throw new ServerError("RULE_BOOK_FULL", text);
   }
   return {
-    book: isChanged ? { ...book, version: book.version + 1, rules: [...rules.values()] } : book,
+    document: isChanged
+      ? { ...document, version: document.version + 1, rules: [...rules.values()] }
+      : document,
     rules: writes.map(({ pattern }) => {
       const rule = rules.get(pattern);
       assert(rule !== undefined, "a rule that was written is in the book");
@@ -147,9 +149,9 @@ export function putRules(
 
 function ruleAfter(
   write: RuleWrite,
-  present: Rule | undefined,
-  { bookVersion, nowMs }: { readonly bookVersion: number; readonly nowMs: number },
-): Rule {
+  present: FlowRule | undefined,
+  { documentVersion, nowMs }: { readonly documentVersion: number; readonly nowMs: number },
+): FlowRule {
   const { precondition: _, ...given } = write;
   const content: RuleContent = {
     ...given,
@@ -157,7 +159,7 @@ function ruleAfter(
     flow: flowAfter(write, present),
     set: write.set ?? present?.set,
   };
-  if (present === undefined) return { ...content, version: bookVersion, lastModifiedMs: nowMs };
+  if (present === undefined) return { ...content, version: documentVersion, lastModifiedMs: nowMs };
   const names = Object.keys(content) as (keyof RuleContent)[];
   const changed = names.filter((name) => !isDeepStrictEqual(content[name], present[name]));
   if (changed.length === 0) return present;
@@ -172,7 +174,7 @@ function ruleAfter(
  * Applies a write's flow changes. Validates all settings, since an unchanged field may depend on a
  * changed one.
  */
-function flowAfter(write: RuleWrite, present: Rule | undefined): FlowSettings | undefined {
+function flowAfter(write: RuleWrite, present: FlowRule | undefined): FlowSettings | undefined {
   const settings = changeFlowSettings(present?.flow, write.flow ?? {});
   if (settings === undefined) return undefined;
   try {
@@ -190,10 +192,10 @@ function flowAfter(write: RuleWrite, present: Rule | undefined): FlowSettings | 
  * @throws ServerError `RULE_PRECONDITION_FAILED`
  */
 export function deleteRules(
-  book: RuleBook,
+  document: RuleDocument,
   deletions: readonly RuleDeletion[],
-): { readonly book: RuleBook; readonly patterns: readonly string[] } {
-  const rules = new Map(book.rules.map((rule) => [rule.pattern, rule]));
+): { readonly document: RuleDocument; readonly patterns: readonly string[] } {
+  const rules = new Map(document.rules.map((rule) => [rule.pattern, rule]));
   const patterns: string[] = [];
   for (const { pattern, expectedVersion } of deletions) {
     const present = rules.get(pattern);
@@ -202,8 +204,11 @@ export function deleteRules(
     }
     if (rules.delete(pattern)) patterns.push(pattern);
   }
-  if (patterns.length === 0) return { book, patterns };
-  return { book: { ...book, version: book.version + 1, rules: [...rules.values()] }, patterns };
+  if (patterns.length === 0) return { document, patterns };
+  return {
+    document: { ...document, version: document.version + 1, rules: [...rules.values()] },
+    patterns,
+  };
 }
 
 /**
@@ -211,20 +216,24 @@ export function deleteRules(
  *
  * @throws ServerError `RULE_BOOK_FULL`
  */
-export function withQueue(book: RuleBook, queueId: string, isPaused: boolean): RuleBook {
-  const { pausedQueues } = book;
-  if (pausedQueues.includes(queueId) === isPaused) return book;
-  if (!isPaused) return { ...book, pausedQueues: pausedQueues.filter((id) => id !== queueId) };
+export function withQueuePaused(
+  document: RuleDocument,
+  queueId: string,
+  isPaused: boolean,
+): RuleDocument {
+  const { pausedQueues } = document;
+  if (pausedQueues.includes(queueId) === isPaused) return document;
+  if (!isPaused) return { ...document, pausedQueues: pausedQueues.filter((id) => id !== queueId) };
   if (pausedQueues.length >= PAUSED_QUEUES_MAX) {
     throw new ServerError("RULE_BOOK_FULL", `${PAUSED_QUEUES_MAX} queues are paused; resume one`);
   }
-  return { ...book, pausedQueues: [...pausedQueues, queueId] };
+  return { ...document, pausedQueues: [...pausedQueues, queueId] };
 }
 
 function assertPrecondition(
   pattern: string,
   precondition: RulePrecondition,
-  present: Rule | undefined,
+  present: FlowRule | undefined,
 ): void {
   if (precondition.kind === "none") return;
   const isMet =
@@ -241,8 +250,8 @@ function assertPrecondition(
   );
 }
 
-export function encodeRuleBook(book: RuleBook): Uint8Array {
-  const { pausedQueues, ...rest } = book;
+export function encodeRuleDocument(document: RuleDocument): Uint8Array {
+  const { pausedQueues, ...rest } = document;
   // Omit an empty list, which matches what versions without paused queues wrote.
   const paused = pausedQueues.length === 0 ? {} : { pausedQueues };
   return new TextEncoder().encode(
@@ -250,12 +259,12 @@ export function encodeRuleBook(book: RuleBook): Uint8Array {
   );
 }
 
-/** Decodes what `encodeRuleBook` wrote, and preserves fields that a newer version added. */
-export function decodeRuleBook(contents: Uint8Array): RuleBook {
+/** Decodes what `encodeRuleDocument` wrote, and preserves fields that a newer version added. */
+export function decodeRuleDocument(contents: Uint8Array): RuleDocument {
   // Only this module writes the document, so its shape is not validated again.
-  const stored = decodeJson(contents) as Omit<RuleBook, "pausedQueues"> &
-    Partial<RuleBook> & { formatVersion: number };
-  const { formatVersion, pausedQueues = [], ...book } = stored;
+  const stored = decodeJson(contents) as Omit<RuleDocument, "pausedQueues"> &
+    Partial<RuleDocument> & { formatVersion: number };
+  const { formatVersion, pausedQueues = [], ...document } = stored;
   assert(formatVersion === FORMAT_VERSION, "the rule book has a known format version");
-  return { ...book, pausedQueues };
+  return { ...document, pausedQueues };
 }

@@ -6,18 +6,18 @@ import { changeFlowSettings } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import {
-  decodeRuleBook,
+  decodeRuleDocument,
   deleteRules,
-  EMPTY_RULE_BOOK,
-  encodeRuleBook,
+  EMPTY_RULE_DOCUMENT,
+  encodeRuleDocument,
+  type FlowRule,
   putRules,
-  RULE_BOOK_BYTES_MAX,
-  RULE_BOOK_DOCUMENT_NAME,
-  type Rule,
-  type RuleBook,
+  RULE_DOCUMENT_BYTES_MAX,
+  RULE_DOCUMENT_NAME,
   type RuleDeletion,
+  type RuleDocument,
   type RuleWrite,
-  withQueue,
+  withQueuePaused,
 } from "./rule-book.ts";
 import { applyRuleSet, type RuleSet } from "./rule-sets.ts";
 
@@ -28,9 +28,9 @@ import { applyRuleSet, type RuleSet } from "./rule-sets.ts";
 export class RuleRegistry {
   readonly #clock: Clock;
   readonly #format: () => number;
-  readonly #document: VersionedDocument<RuleBook>;
-  readonly #listeners = new Set<(book: RuleBook) => void>();
-  #book: RuleBook = EMPTY_RULE_BOOK;
+  readonly #document: VersionedDocument<RuleDocument>;
+  readonly #listeners = new Set<(document: RuleDocument) => void>();
+  #current: RuleDocument = EMPTY_RULE_DOCUMENT;
 
   private constructor(options: RuleRegistryOptions) {
     this.#clock = options.clock;
@@ -39,15 +39,15 @@ export class RuleRegistry {
       store: options.documents,
       logger: options.logger,
       format: {
-        name: RULE_BOOK_DOCUMENT_NAME,
-        empty: EMPTY_RULE_BOOK,
-        bytesMax: RULE_BOOK_BYTES_MAX,
-        encode: encodeRuleBook,
-        decode: decodeRuleBook,
+        name: RULE_DOCUMENT_NAME,
+        empty: EMPTY_RULE_DOCUMENT,
+        bytesMax: RULE_DOCUMENT_BYTES_MAX,
+        encode: encodeRuleDocument,
+        decode: decodeRuleDocument,
       },
-      onChange: (book) => {
-        this.#book = book;
-        for (const listener of this.#listeners) listener(book);
+      onChange: (document) => {
+        this.#current = document;
+        for (const listener of this.#listeners) listener(document);
       },
     });
   }
@@ -59,8 +59,8 @@ export class RuleRegistry {
     return registry;
   }
 
-  view(): RuleBook {
-    return this.#book;
+  view(): RuleDocument {
+    return this.#current;
   }
 
   /** Reads the latest version. @throws ClusterError `NOT_LEADER` */
@@ -69,7 +69,7 @@ export class RuleRegistry {
   }
 
   /** Calls `listener` after every change. Returns a function that unsubscribes it. */
-  onChange(listener: (book: RuleBook) => void): () => void {
+  onChange(listener: (document: RuleDocument) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
@@ -79,12 +79,12 @@ export class RuleRegistry {
    *
    * @throws ServerError `UPGRADE_UNFINISHED`, or any error of `putRules`
    */
-  async put(writes: readonly RuleWrite[], { isDryRun = false } = {}): Promise<readonly Rule[]> {
+  async put(writes: readonly RuleWrite[], { isDryRun = false } = {}): Promise<readonly FlowRule[]> {
     this.#checkFormat(writes);
     const nowMs = this.#clock.nowMs();
     return this.#document.change((present) => {
-      const { book, rules } = putRules(present, this.#storable(writes), nowMs);
-      return { content: isDryRun ? present : book, result: rules };
+      const { document, rules } = putRules(present, this.#storable(writes), nowMs);
+      return { content: isDryRun ? present : document, result: rules };
     });
   }
 
@@ -97,7 +97,7 @@ export class RuleRegistry {
   async apply(
     set: RuleSet,
     { isDryRun }: { readonly isDryRun: boolean },
-  ): Promise<{ readonly book: RuleBook; readonly changes: readonly SetChange[] }> {
+  ): Promise<{ readonly document: RuleDocument; readonly changes: readonly SetChange[] }> {
     if (!allows(this.#format(), "flow-control")) {
       const text = 'Rules can be applied from a file after "stet cluster finish-upgrade"';
       throw new ServerError("UPGRADE_UNFINISHED", text);
@@ -105,7 +105,7 @@ export class RuleRegistry {
     const nowMs = this.#clock.nowMs();
     return this.#document.change((present) => {
       const result = applyRuleSet(present, { ...set, rules: this.#storable(set.rules) }, nowMs);
-      return { content: isDryRun ? present : result.book, result };
+      return { content: isDryRun ? present : result.document, result };
     });
   }
 
@@ -116,8 +116,8 @@ export class RuleRegistry {
    */
   delete(deletions: readonly RuleDeletion[]): Promise<readonly string[]> {
     return this.#document.change((present) => {
-      const { book, patterns } = deleteRules(present, deletions);
-      return { content: book, result: patterns };
+      const { document, patterns } = deleteRules(present, deletions);
+      return { content: document, result: patterns };
     });
   }
 
@@ -132,7 +132,7 @@ export class RuleRegistry {
       throw new ServerError("UPGRADE_UNFINISHED", text);
     }
     await this.#document.change((present) => {
-      return { content: withQueue(present, queueId, isPaused), result: undefined };
+      return { content: withQueuePaused(present, queueId, isPaused), result: undefined };
     });
   }
 

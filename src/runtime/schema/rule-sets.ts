@@ -5,10 +5,10 @@ import { ServerError } from "#core/errors/index";
 import { FLOW_FIELDS } from "#core/model/index";
 import {
   deleteRules,
+  type FlowRule,
   nameOfRule,
   putRules,
-  type Rule,
-  type RuleBook,
+  type RuleDocument,
   type RuleWrite,
 } from "./rule-book.ts";
 
@@ -29,11 +29,11 @@ const NO_FLOW = Object.fromEntries(FLOW_FIELDS.map((field) => [field, null]));
  * @throws ServerError any error of `putRules`
  */
 export function applyRuleSet(
-  book: RuleBook,
+  document: RuleDocument,
   set: RuleSet,
   nowMs: number,
-): { readonly book: RuleBook; readonly changes: readonly SetChange[] } {
-  const before = new Map(book.rules.map((rule) => [rule.pattern, rule]));
+): { readonly document: RuleDocument; readonly changes: readonly SetChange[] } {
+  const before = new Map(document.rules.map((rule) => [rule.pattern, rule]));
   const declared = new Set<string>();
   for (const rule of set.rules) {
     const [{ pattern }, name] = [rule, nameOfRule(rule)];
@@ -44,7 +44,9 @@ export function applyRuleSet(
       refuse(`The rule '${name}' belongs to the set '${owner}'. Use replace to take it over`);
     }
   }
-  const gone = book.rules.filter((rule) => rule.set === set.name && !declared.has(rule.pattern));
+  const gone = document.rules.filter(
+    (rule) => rule.set === set.name && !declared.has(rule.pattern),
+  );
   if (declared.size === 0 && gone.length > 0 && !set.isReplacing) {
     refuse(`No rule is declared. Use replace to delete all rules of the set '${set.name}'`);
   }
@@ -53,15 +55,15 @@ export function applyRuleSet(
     const flow = { ...NO_FLOW, ...rule.flow };
     return { ...rule, flow, set: set.name, precondition: { kind: "none" } };
   });
-  const after = putRules(deleteRules(book, deletions).book, writes, nowMs);
+  const after = putRules(deleteRules(document, deletions).document, writes, nowMs);
   const changes = [
     ...after.rules.map((rule) => compare(before.get(rule.pattern), rule)),
     ...gone.map((rule) => ({ name: nameOfRule(rule), change: "deleted" }) as const),
   ];
-  return { book: after.book, changes };
+  return { document: after.document, changes };
 }
 
-function compare(before: Rule | undefined, after: Rule): SetChange {
+function compare(before: FlowRule | undefined, after: FlowRule): SetChange {
   const name = nameOfRule(after);
   if (before === undefined) return { name, change: "created" };
   const [old, now] = [

@@ -27,7 +27,7 @@ import {
   updateDeployment,
 } from "./deployment-changes.ts";
 import { type PartStore, RegistryFormat } from "./registry-format.ts";
-import { decide, requireRelease } from "./release-changes.ts";
+import { applyReleaseDecision, requireRelease } from "./release-changes.ts";
 import {
   EMPTY_SCHEMA_DOCUMENT,
   type SchemaDocument,
@@ -36,7 +36,7 @@ import {
 import { SchemaSnapshot, type ServiceContracts } from "./schema-snapshot.ts";
 import { refuseEarlyConfinement } from "./scope-rule.ts";
 import { modifyService, type ServiceModification } from "./service-changes.ts";
-import { refuseEarlyFlow, tooEarly } from "./service-flow.ts";
+import { refuseEarlyFlow, upgradeUnfinishedError } from "./service-flow.ts";
 import type { SchemaView } from "./types.ts";
 
 export interface SchemaRegistryOptions extends Pick<SchemaView, "onUnreadable"> {
@@ -191,14 +191,18 @@ export class SchemaRegistry {
     const { clock, random, routingHeaders } = this.#options;
     const nowMs = clock.nowMs();
     const ulid = ulidFromParts(nowMs, random.nextBytes(ULID_RANDOM_BYTES));
-    const facts = {
+    const context = {
       freshId: deploymentIdFromUlid(ulid),
       nowMs,
       routingHeaders,
       fingerprint: this.fingerprint,
     };
     const { snapshot, ...outcome } = await this.#document.change((document, version) => {
-      const { outcome, deployment, ...changed } = registerDeployment(document, registration, facts);
+      const { outcome, deployment, ...changed } = registerDeployment(
+        document,
+        registration,
+        context,
+      );
       if (changed.document !== document) this.#refuseEarly(deployment.services);
       const snapshot = () => this.#snapshotOf(changed.document, version);
       const content = isDryRun ? document : changed.document;
@@ -289,7 +293,8 @@ export class SchemaRegistry {
   ): Promise<SchemaSnapshot> {
     const names = [...FLOW_METADATA, ...(Object.keys(OBJECT_METADATA) as ObjectSettingName[])];
     const field = names.find((name) => modification[name] !== undefined);
-    if (field !== undefined && !this.#allowsFlow()) return Promise.reject(tooEarly(service, field));
+    if (field !== undefined && !this.#allowsFlow())
+      return Promise.reject(upgradeUnfinishedError(service, field));
     return this.#document.change((document, version) => {
       const changed = modifyService(document, service, modification, withdrawn);
       return { content: isDryRun ? document : changed, result: this.#snapshotOf(changed, version) };
@@ -313,7 +318,7 @@ export class SchemaRegistry {
   /** The registry as it will be if the release of a deployment is promoted. */
   ifPromoted({ document, version }: SchemaSnapshot, id: DeploymentId): SchemaSnapshot {
     const decision = { to: "promoted", by: "operator" } as const;
-    const promoted = decide(document, requireRelease(document, id), decision, 0);
+    const promoted = applyReleaseDecision(document, requireRelease(document, id), decision, 0);
     return this.#snapshotOf(promoted, version);
   }
 
@@ -344,14 +349,14 @@ export class SchemaRegistry {
   #snapshotOf(document: SchemaDocument, version: number): SchemaSnapshot {
     const { defaults, onUnreadable } = this.#options;
     const allowed = { allowsFlow: this.#allowsFlow, allowsConfined: this.#allowsConfined };
-    const facts = {
+    const context = {
       builtIn: this.#builtIn,
       contracts: this.#contracts,
       ...allowed,
       allowsWaits: this.#allowsWaits,
       onUnreadable,
     };
-    return new SchemaSnapshot(document, version, defaults, facts);
+    return new SchemaSnapshot(document, version, defaults, context);
   }
 
   #install(document: SchemaDocument, version: number): void {

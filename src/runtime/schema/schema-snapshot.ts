@@ -3,11 +3,11 @@ import type { DeploymentId } from "#core/model/index";
 import { AcceptedCalls } from "./accepted-calls.ts";
 import { type ServiceContract, withContract } from "./contract-templates.ts";
 import type { SchemaDefaults } from "./defaults.ts";
-import { latestOf, type ServiceRevision } from "./latest-services.ts";
+import { latestRevisionsOf, type ServiceRevision } from "./latest-services.ts";
 import { isRunning, type Release } from "./release.ts";
 import { resolveHandler } from "./resolve.ts";
 import type { SchemaDocument, StoredDeployment, StoredService } from "./schema-document.ts";
-import type { Split } from "./split.ts";
+import type { ReleaseSplit } from "./split.ts";
 import type { ResolvedDeployment, ResolvedHandler, SchemaView } from "./types.ts";
 
 /** A service revision whose handlers are resolved lazily, on the first lookup. */
@@ -30,9 +30,9 @@ class ResolvedService implements ServiceRevision {
 
   #resolve(): ReadonlyMap<string, ResolvedHandler> {
     const { deployment, service } = this;
-    const places = service.handlers.map((handler) => ({ deployment, service, handler }));
+    const handlers = service.handlers.map((handler) => ({ deployment, service, handler }));
     return new Map(
-      places.map((place) => [place.handler.name, resolveHandler(place, this.#defaults)]),
+      handlers.map((deployed) => [deployed.handler.name, resolveHandler(deployed, this.#defaults)]),
     );
   }
 }
@@ -59,7 +59,7 @@ function entryOf(stored: StoredDeployment, defaults: SchemaDefaults): Deployment
   return entry;
 }
 
-interface NodeFacts extends Pick<SchemaView, "allowsFlow" | "allowsWaits" | "onUnreadable"> {
+interface SnapshotContext extends Pick<SchemaView, "allowsFlow" | "allowsWaits" | "onUnreadable"> {
   /**
    * Deployments that the node serves itself. Handlers can call them, but lists do not show them.
    */
@@ -108,12 +108,12 @@ export class SchemaSnapshot implements SchemaView {
     document: SchemaDocument,
     version: number,
     defaults: SchemaDefaults,
-    { builtIn = [], allowsConfined = () => true, ...facts }: NodeFacts = {},
+    { builtIn = [], allowsConfined = () => true, ...context }: SnapshotContext = {},
   ) {
-    this.allowsFlow = facts.allowsFlow;
-    this.allowsWaits = facts.allowsWaits;
-    this.onUnreadable = facts.onUnreadable;
-    this.contracts = facts.contracts;
+    this.allowsFlow = context.allowsFlow;
+    this.allowsWaits = context.allowsWaits;
+    this.onUnreadable = context.onUnreadable;
+    this.contracts = context.contracts;
     this.#allowsConfined = allowsConfined;
     this.version = version;
     this.document = document;
@@ -133,7 +133,7 @@ export class SchemaSnapshot implements SchemaView {
     const { document, defaults } = this;
     for (const each of document.deployments)
       this.#deployments.set(each.id, entryOf(each, defaults));
-    for (const [name, { deployment, service }] of latestOf(document)) {
+    for (const [name, { deployment, service }] of latestRevisionsOf(document)) {
       const { services } = entryOf(deployment, defaults);
       const resolved = services[deployment.services.indexOf(service)] as ResolvedService;
       this.#latest.set(name, resolved);
@@ -155,7 +155,7 @@ export class SchemaSnapshot implements SchemaView {
     this.#extended.set(name, new ResolvedService(deployment, extended, this.defaults));
   }
 
-  #findSplit(service: string, handler: string): Split | undefined {
+  #findSplit(service: string, handler: string): ReleaseSplit | undefined {
     const [candidate, release] = this.#candidates.get(service) ?? [];
     if (release === undefined || candidate?.handler(handler) === undefined) return undefined;
     const oldId = this.#latest.get(service)?.handler(handler)?.deploymentId;
@@ -263,8 +263,8 @@ export class SchemaSnapshot implements SchemaView {
     if (removed.length === 0) return this;
     const all = { ...this.document, deployments: [...removed, ...deployments], removed: [] };
     const { contracts } = this;
-    const facts = { builtIn: this.#builtIn, allowsConfined: this.#allowsConfined, contracts };
-    return new SchemaSnapshot(all, this.version, this.defaults, facts);
+    const context = { builtIn: this.#builtIn, allowsConfined: this.#allowsConfined, contracts };
+    return new SchemaSnapshot(all, this.version, this.defaults, context);
   }
 
   /** Returns a deployment with all its registered data. Built-in deployments are not included. */

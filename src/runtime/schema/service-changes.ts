@@ -1,7 +1,12 @@
 import { ServerError } from "#core/errors/index";
 import type { PartialServiceOptions } from "#core/model/index";
 import { withoutSettings } from "./lasting-settings.ts";
-import { candidatesOf, latestOf, newestOf, type ServiceRevision } from "./latest-services.ts";
+import {
+  canaryDeploymentsOf,
+  latestRevisionsOf,
+  newestRevisionsOf,
+  type ServiceRevision,
+} from "./latest-services.ts";
 import {
   type SchemaDocument,
   type StoredDeployment,
@@ -26,7 +31,7 @@ export function modifyService(
   modification: ServiceModification,
   withdrawn: readonly string[] = [],
 ): SchemaDocument {
-  const latest = latestOf(document).get(name);
+  const latest = latestRevisionsOf(document).get(name);
   if (latest === undefined) {
     throw new ServerError(
       "SERVICE_NOT_FOUND",
@@ -34,7 +39,7 @@ export function modifyService(
     );
   }
   const changed = withDeployment(document, modify(latest, modification, withdrawn));
-  const candidate = newestOf(candidatesOf(document)).get(name);
+  const candidate = newestRevisionsOf(canaryDeploymentsOf(document)).get(name);
   return candidate === undefined
     ? changed
     : withDeployment(changed, modify(candidate, modification, withdrawn));

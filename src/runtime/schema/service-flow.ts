@@ -28,19 +28,22 @@ export function handlerFlowOf(
   service: StoredService,
   handler: StoredHandler,
 ): HandlerFlow | undefined {
-  return compileFlow(placeOf(service), placeOfHandler(service, handler));
+  return compileFlow(serviceDeclarationOf(service), handlerDeclarationOf(service, handler));
 }
 
 /** Returns the flow control declarations of the service, followed by those of each handler. */
-export function flowPlacesOf(service: StoredService): readonly FlowDeclaration[] {
-  return [placeOf(service), ...service.handlers.map((handler) => placeOfHandler(service, handler))];
+export function flowDeclarationsOf(service: StoredService): readonly FlowDeclaration[] {
+  return [
+    serviceDeclarationOf(service),
+    ...service.handlers.map((handler) => handlerDeclarationOf(service, handler)),
+  ];
 }
 
 /**
  * Returns the service's own declaration. An operator's value overrides the metadata, and an empty
  * value removes the setting.
  */
-function placeOf({ name, metadata, options }: StoredService): FlowDeclaration {
+function serviceDeclarationOf({ name, metadata, options }: StoredService): FlowDeclaration {
   const texts = declaredTexts(metadata, options);
   for (const field of FLOW_METADATA) {
     if (options[field] !== undefined) texts[field] = options[field] || undefined;
@@ -64,7 +67,7 @@ function declaredTexts(metadata: StoredHandler["metadata"], options: StoredServi
  * Returns a handler's declaration, without the fields that an operator overrides on its service.
  * The handler keeps its own concurrency and rate unless the operator's value is empty.
  */
-function placeOfHandler(
+function handlerDeclarationOf(
   { options }: StoredService,
   { name, metadata, type }: StoredHandler,
 ): FlowDeclaration {
@@ -84,12 +87,12 @@ function placeOfHandler(
  */
 export function impliedRules(services: readonly StoredService[]): LimitRule[] {
   return services.flatMap((service) => {
-    const general = placeOf(service);
-    const own = service.handlers.map((handler) => placeOfHandler(service, handler));
-    return [general, ...own].flatMap((place) => {
-      const short = readConcurrencyAndRates(place);
+    const general = serviceDeclarationOf(service);
+    const own = service.handlers.map((handler) => handlerDeclarationOf(service, handler));
+    return [general, ...own].flatMap((declaration) => {
+      const short = readConcurrencyAndRates(declaration);
       if (short === undefined) return [];
-      const names = place === general ? [service.name] : [service.name, place.name];
+      const names = declaration === general ? [service.name] : [service.name, declaration.name];
       const pattern = names.map(componentOfName).join("/");
       const { concurrency = ANY_CONCURRENCY, rates = [] } = short;
       return { kind: "limit", pattern, concurrency, flow: readFlowSettings({ rates }) };
@@ -114,13 +117,15 @@ export function fixedLimits(services: readonly StoredService[]): HandlerLimit[] 
 
 /** Returns a sentence for each invalid field, which says where it is declared and what is wrong. */
 export function findFlowProblems(service: StoredService): readonly string[] {
-  const general = placeOf(service);
-  const own = service.handlers.map((handler) => placeOfHandler(service, handler));
+  const general = serviceDeclarationOf(service);
+  const own = service.handlers.map((handler) => handlerDeclarationOf(service, handler));
   const found = new Set([...objectSettingsOf(service).problems, ...findScopeProblems(service)]);
   for (const handler of [{ name: "", texts: {} }, ...own]) {
-    compileFlow(general, handler, (place, field, problem) => {
+    compileFlow(general, handler, (declaration, field, problem) => {
       const where =
-        place === general ? `service ${service.name}` : `handler ${service.name}/${place.name}`;
+        declaration === general
+          ? `service ${service.name}`
+          : `handler ${service.name}/${declaration.name}`;
       found.add(`stet.${field} of the ${where} is wrong: ${problem}`);
     });
   }
@@ -137,11 +142,11 @@ export function refuseEarlyFlow(services: readonly StoredService[]): void {
     const names = [...Object.values(OBJECT_METADATA), SCOPE_METADATA];
     const ofService = names.find((name) => service.metadata?.[name]);
     const [field = ofService?.replace("stet.", "")] = declared.flatMap(Object.keys);
-    if (field !== undefined) throw tooEarly(service.name, field);
+    if (field !== undefined) throw upgradeUnfinishedError(service.name, field);
   }
 }
 
-export function tooEarly(service: string, field: string): ServerError {
+export function upgradeUnfinishedError(service: string, field: string): ServerError {
   const text = `The service ${service} can use stet.${field} after "stet cluster finish-upgrade"`;
   return new ServerError("UPGRADE_UNFINISHED", text);
 }

@@ -5,10 +5,10 @@
 import type { ServiceReport } from "#core/api-types/registry";
 import { findContractMismatches, type ServiceContract } from "./contract-templates.ts";
 import { describeInForce } from "./in-force.ts";
-import { candidatesOf, newestOf, type ServiceRevision } from "./latest-services.ts";
+import { canaryDeploymentsOf, newestRevisionsOf, type ServiceRevision } from "./latest-services.ts";
 import { LimitRules } from "./limit-rules.ts";
-import { findIdleMetadata, findUnclearFields } from "./metadata-warnings.ts";
-import type { Rule, RuleBook } from "./rule-book.ts";
+import { findIneffectiveMetadata, findUnclearFields } from "./metadata-warnings.ts";
+import type { FlowRule, RuleDocument } from "./rule-book.ts";
 import type { SchemaSnapshot } from "./schema-snapshot.ts";
 import { findFlowProblems } from "./service-flow.ts";
 import { findUnmatchedLimits, type UnmatchedLimit } from "./unmatched-limits.ts";
@@ -35,7 +35,7 @@ export class ServiceReports {
    */
   constructor(
     snapshot: SchemaSnapshot,
-    rules: readonly Rule[] | undefined,
+    rules: readonly FlowRule[] | undefined,
     planned: readonly ServiceRevision[] = [],
   ) {
     this.#snapshot = snapshot;
@@ -56,7 +56,7 @@ export class ServiceReports {
     const warnings = [
       ...findFlowProblems(service),
       ...findContractMismatches(service, this.#snapshot.contracts?.get(service.name)),
-      ...findIdleMetadata(revision),
+      ...findIneffectiveMetadata(revision),
       ...textsOf(this.unmatched.filter(({ services }) => services.includes(service.name))),
       ...findUnclearFields(service),
     ];
@@ -64,7 +64,7 @@ export class ServiceReports {
   }
 
   /** The warnings about each of these rules, by their patterns. */
-  ofRules(rules: readonly Rule[]): ReadonlyMap<string, readonly string[]> {
+  ofRules(rules: readonly FlowRule[]): ReadonlyMap<string, readonly string[]> {
     const found = new Map(rules.map(({ pattern }) => [pattern, new Set<string>()]));
     for (const { text, rules: concerned } of this.unmatched) {
       for (const { pattern } of concerned) {
@@ -81,22 +81,31 @@ export class ServiceReports {
   }
 }
 
-const lastReports = new WeakMap<SchemaSnapshot, readonly [RuleBook, ServiceReports]>();
+const lastReports = new WeakMap<SchemaSnapshot, readonly [RuleDocument, ServiceReports]>();
 
 /**
  * Returns the reports, cached per snapshot and rule document. Pages poll for them, and comparing
  * thousands of rules is slow.
  */
-export function currentReports(snapshot: SchemaSnapshot, book: RuleBook): ServiceReports {
-  const [lastBook, last] = lastReports.get(snapshot) ?? [];
-  const reports = last && lastBook === book ? last : new ServiceReports(snapshot, book.rules);
-  lastReports.set(snapshot, [book, reports]);
+export function currentReports(
+  snapshot: SchemaSnapshot,
+  ruleDocument: RuleDocument,
+): ServiceReports {
+  const [lastRuleDocument, last] = lastReports.get(snapshot) ?? [];
+  const reports =
+    last && lastRuleDocument === ruleDocument
+      ? last
+      : new ServiceReports(snapshot, ruleDocument.rules);
+  lastReports.set(snapshot, [ruleDocument, reports]);
   return reports;
 }
 
 /** The revisions that take new calls: the latest, and those of running releases. */
 export function servingRevisions(snapshot: SchemaSnapshot): readonly ServiceRevision[] {
-  return [...snapshot.latestRevisions(), ...newestOf(candidatesOf(snapshot.document)).values()];
+  return [
+    ...snapshot.latestRevisions(),
+    ...newestRevisionsOf(canaryDeploymentsOf(snapshot.document)).values(),
+  ];
 }
 
 /**

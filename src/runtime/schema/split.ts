@@ -15,7 +15,7 @@ import { type Release, releaseNameOf } from "./release.ts";
 export const GROUP_COUNT = 64;
 
 /** A handler that both sides of a running release have. */
-export interface Split {
+export interface ReleaseSplit {
   readonly release: Release;
   readonly oldId: DeploymentId;
 }
@@ -24,7 +24,7 @@ export interface Split {
  * The side and group that the hash has assigned to an invocation, or to the first caller in its
  * chain.
  */
-export interface Placement {
+export interface SideAssignment {
   readonly deploymentId: DeploymentId;
   /**
    * Index of the change in the release's history whose share applies, or -1 if no draw was made.
@@ -39,12 +39,12 @@ export interface Placement {
  * larger share only moves keys to the new side. The draw uses the share at the time when the
  * invocation first ran, so that its retries stay on the same side.
  */
-export function placeOf(
-  { release, oldId }: Split,
+export function drawSide(
+  { release, oldId }: ReleaseSplit,
   id: InvocationId,
   { scope = "", key }: Pick<InvocationTarget, "scope" | "key">,
   runningAtMs: number,
-): Placement {
+): SideAssignment {
   const step = release.history.findLastIndex(({ atMs }) => atMs <= runningAtMs);
   const drawn = key === undefined ? id : `${scope}/${key}`;
   const hash = xxh3(Buffer.from(`${releaseNameOf(release)}/${drawn}`));
@@ -57,7 +57,10 @@ export function placeOf(
  * Returns the assignment of a call that stays on its caller's side. The call is counted under the
  * caller's draw.
  */
-export function placeOn({ release, oldId }: Split, { isNew, draw }: ReleaseSide): Placement {
+export function inheritSide(
+  { release, oldId }: ReleaseSplit,
+  { isNew, draw }: ReleaseSide,
+): SideAssignment {
   return { deploymentId: isNew ? release.deploymentId : oldId, step: -1, group: 0, ...draw };
 }
 
@@ -66,7 +69,10 @@ export function placeOn({ release, oldId }: Split, { isNew, draw }: ReleaseSide)
  * handler's own service is not part of the release. Every deployment except the new one counts as
  * the old side.
  */
-export function sideOfCaller({ release }: Split, caller: CallingHandler): ReleaseSide | undefined {
+export function sideOfCaller(
+  { release }: ReleaseSplit,
+  caller: CallingHandler,
+): ReleaseSide | undefined {
   if (!release.services.includes(caller.target.service)) return undefined;
   const name = releaseNameOf(release);
   if (caller.side?.release === name) return caller.side;

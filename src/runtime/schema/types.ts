@@ -2,7 +2,7 @@ import type { Secret, SecretHeader } from "#base/secret";
 import type { ScopeRule } from "#core/model/calling-handler";
 import type { HandlerFlow } from "#core/model/flow-metadata";
 import type { DeploymentId, HandlerType, ServiceOptions, ServiceType } from "#core/model/index";
-import type { Split } from "./split.ts";
+import type { ReleaseSplit } from "./split.ts";
 
 /** Retry policy of failed attempts, fully resolved. */
 export interface RetryPolicy {
@@ -128,7 +128,7 @@ export interface SchemaView {
    * Returns the running release that splits the calls of a handler. The function is undefined while
    * no release is running.
    */
-  readonly splitOf?: ((service: string, handler: string) => Split | undefined) | undefined;
+  readonly splitOf?: ((service: string, handler: string) => ReleaseSplit | undefined) | undefined;
   /**
    * Whether all nodes can read the data that flow control stores. If omitted, they are assumed to.
    */

@@ -11,12 +11,12 @@ import { findScopeNameProblem } from "#core/model/scope-name";
 import { suggestKey } from "#platform/config/suggestion";
 import {
   globOf,
-  type KnownRule,
+  type LimitLevelRules,
   type LimitRules,
   listSome,
   NAMES_MAX,
   printLimit,
-  type RuledLevel,
+  type StoredOrImpliedRule,
 } from "./limit-rules.ts";
 import type { StoredService } from "./schema-document.ts";
 import { handlerFlowOf } from "./service-flow.ts";
@@ -27,7 +27,7 @@ export interface UnmatchedLimit {
   /** The names of the affected services. The list is empty if the warning concerns only a rule. */
   readonly services: readonly string[];
   /** The affected rules. */
-  readonly rules: readonly KnownRule[];
+  readonly rules: readonly StoredOrImpliedRule[];
 }
 
 /** The handlers of one service that have the same limit and units. */
@@ -38,7 +38,7 @@ interface Use {
   readonly limit: HandlerFlow["limit"];
   readonly cost: readonly string[];
   readonly used: readonly string[];
-  readonly levels: readonly RuledLevel[];
+  readonly levels: readonly LimitLevelRules[];
 }
 
 /** The handlers whose costs may count against a rule. */
@@ -78,7 +78,7 @@ export function findUnmatchedLimits(
   // Cache by levels: thousands of tenant rules may be on the same levels, and so reach the same
   // handlers.
   const reaches = new Map<string, Reach>();
-  function reachOf(rule: KnownRule): Reach {
+  function reachOf(rule: StoredOrImpliedRule): Reach {
     const levels = byRule.get(rule)?.map(({ level }) => level) ?? [];
     const isNamed = rule.parts[0] !== "*" && levels.some(({ path }) => /^[^*/]+(\/|$)/.test(path));
     const key = isNamed ? levels.map(({ path }) => path).join(" ") : "";
@@ -137,7 +137,7 @@ function unitsOf({ cost, used }: Use): readonly string[] {
  * Warns about a rule with a component that needs a hash. Only a template can produce such a value,
  * and no scope or limit key can.
  */
-function checkPattern(rule: KnownRule): UnmatchedLimit | undefined {
+function checkPattern(rule: StoredOrImpliedRule): UnmatchedLimit | undefined {
   const text = rule.parts.find((part) => part !== "*" && findScopeNameProblem(part));
   if (text === undefined) return undefined;
   return {
@@ -149,7 +149,10 @@ function checkPattern(rule: KnownRule): UnmatchedLimit | undefined {
   };
 }
 
-function checkUnits(rule: KnownRule, { isNamed, uses, units }: Reach): readonly UnmatchedLimit[] {
+function checkUnits(
+  rule: StoredOrImpliedRule,
+  { isNamed, uses, units }: Reach,
+): readonly UnmatchedLimit[] {
   return rule.amounts
     .filter(({ unit }) => !units.includes(unit))
     .map(({ unit, text }) => {
@@ -208,7 +211,7 @@ function findSimilar(name: string, known: readonly string[]): string | undefined
  */
 function checkLimit(
   { limit, levels, name, service }: Use,
-  unused: ReadonlyMap<string, readonly KnownRule[]>,
+  unused: ReadonlyMap<string, readonly StoredOrImpliedRule[]>,
 ): readonly UnmatchedLimit[] {
   if (limit === undefined || levels.length > 0) return [];
   const globs = limit.map((part) => (globOf(part).includes("*") ? "*" : globOf(part)));
@@ -224,12 +227,12 @@ function checkLimit(
   return [{ text, services: [service], rules }];
 }
 
-function listRules(rules: readonly KnownRule[]): string {
+function listRules(rules: readonly StoredOrImpliedRule[]): string {
   const names = rules.slice(0, NAMES_MAX).map(({ name }) => name);
   return listSome(names, rules.length);
 }
 
-function rulesCounting({ levels }: Use, unit: string | undefined): readonly KnownRule[] {
+function rulesCounting({ levels }: Use, unit: string | undefined): readonly StoredOrImpliedRule[] {
   return levels.flatMap(({ counting }) => counting.get(unit ?? "") ?? []);
 }
 
@@ -237,7 +240,10 @@ function rulesCounting({ levels }: Use, unit: string | undefined): readonly Know
  * Warns about a cost in a unit that no rule counts. Other handlers may use the rule's unit, while
  * this handler misspells it and escapes the rule.
  */
-function checkCost(use: Use, reported: ReadonlySet<KnownRule>): readonly UnmatchedLimit[] {
+function checkCost(
+  use: Use,
+  reported: ReadonlySet<StoredOrImpliedRule>,
+): readonly UnmatchedLimit[] {
   const counted = use.levels.flatMap(({ counting }) => [...counting.keys()]);
   const lacking = counted.filter((unit) => !use.cost.includes(unit));
   return use.cost.flatMap((unit) => {

@@ -15,7 +15,7 @@ import {
 import type { CallRequest } from "#core/service-protocol/index";
 import { streamOfCall } from "#runtime/calls/inherited-scope";
 import type { SignedGrant } from "#security/signing/grant";
-import { type Members, readDuration, readGrantMs, readMembers } from "./parameters.ts";
+import { type ParameterMembers, readDuration, readGrantMs, readMembers } from "./parameters.ts";
 
 export interface HandlerCallContext {
   readonly bounds: StreamBounds;
@@ -36,10 +36,10 @@ type Context = HandlerCallContext & { readonly address: StreamAddress };
 
 interface Handler {
   /** An example of the parameter. Only its members are allowed. */
-  readonly example: Members;
+  readonly example: ParameterMembers;
   /** Set if the call is useless without its response, so that a one-way send is refused. */
   readonly needsAnswer?: true;
-  read(members: Members, context: Context): Read | string;
+  read(members: ParameterMembers, context: Context): Read | string;
 }
 
 const RESET_BYTES_MAX = 1024;
@@ -105,7 +105,7 @@ function readAppend(parameter: Uint8Array, { appendBytesMax }: HandlerCallContex
   return { action: messages.count === 0 ? { kind: "ensure" } : { kind: "append", messages } };
 }
 
-function readCreate(members: Members, { bounds }: Context): Read | string {
+function readCreate(members: ParameterMembers, { bounds }: Context): Read | string {
   const { ttl, expires_at: time, max_bytes: keptBytes, close_with_caller: closes } = members;
   if (ttl !== undefined && time !== undefined) return 'give "ttl" or "expires_at", and not both';
   const ttlMs = ttl === undefined ? undefined : readDuration("ttl", ttl);
@@ -134,7 +134,7 @@ export function parseStreamTime(text: unknown): number | undefined {
   return isDay && timeMs >= 0 && timeMs <= TIME_MS_MAX ? timeMs : undefined;
 }
 
-function readOpen({ reset = {}, keep }: Members, context: Context): Read | string {
+function readOpen({ reset = {}, keep }: ParameterMembers, context: Context): Read | string {
   const text = JSON.stringify(reset);
   if (!text.startsWith("{") || "stet" in Object(reset) || "drop" in Object(reset)) {
     return '"reset" must be an object without the members "stet" and "drop"';
@@ -150,7 +150,7 @@ function readOpen({ reset = {}, keep }: Members, context: Context): Read | strin
   };
 }
 
-function readCommit({ draft, messages: count }: Members): Read | string {
+function readCommit({ draft, messages: count }: ParameterMembers): Read | string {
   if (typeof draft !== "string" || !/^\d{1,16}$/.test(draft)) {
     return '"draft" must be the id that the step has got when it began its draft, as a text';
   }
@@ -158,13 +158,16 @@ function readCommit({ draft, messages: count }: Members): Read | string {
   return { action: { kind: "commit", draft, count } };
 }
 
-function readRead({ offset = "-1" }: Members): Read | string {
+function readRead({ offset = "-1" }: ParameterMembers): Read | string {
   const from = typeof offset === "string" ? parseOffset(offset) : undefined;
   if (from !== undefined || offset === "-1") return { action: { kind: "read", from } };
   return '"offset" must be "-1" for the start, or an offset that this stream has returned';
 }
 
-function readShare({ access = "read", expires_in }: Members, context: Context): Read | string {
+function readShare(
+  { access = "read", expires_in }: ParameterMembers,
+  context: Context,
+): Read | string {
   if (access !== "read" && access !== "append") return '"access" must be "read" or "append"';
   const lastsMs = readGrantMs(expires_in);
   if (typeof lastsMs === "string") return lastsMs;

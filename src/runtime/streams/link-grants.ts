@@ -24,7 +24,7 @@ import {
   type LinkGrant,
   type LinkTarget,
 } from "#security/signing/grant";
-import { type Members, readGrantMs, readMembers } from "./parameters.ts";
+import { type ParameterMembers, readGrantMs, readMembers } from "./parameters.ts";
 
 export interface LinkContext {
   readonly nowMs: number;
@@ -48,7 +48,7 @@ const OF_COMPLETION = {
   ...{ from_body: true, max_bytes: 1000, title: "Ship order 7?", button: "OK", expires_in: "7d" },
 };
 /** An example parameter for each action. Only the members of the example are allowed. */
-const EXAMPLES: Readonly<Record<LinkAction, Members>> = {
+const EXAMPLES: Readonly<Record<LinkAction, ParameterMembers>> = {
   resolve: { ...OF_COMPLETION, value: "approved" },
   reject: { ...OF_COMPLETION, reason: "declined" },
   result: { invocation: "inv_1…", ...OF_WORKFLOW, expires_in: "7d" },
@@ -89,7 +89,7 @@ export function readLinkCall(
   // Take `value` from the raw text, since parsing would round long numbers.
   const written = splitObject(Buffer.from(parameter).toString());
   const value = written.findLast(([name]) => name === "value")?.[1];
-  const grant = readLink(action, { ...read, ...(isScoped && { scope }), value }, context);
+  const grant = readLinkGrant(action, { ...read, ...(isScoped && { scope }), value }, context);
   if (typeof grant === "string") return wrong(grant);
   if (!isConfined || "workflow" in grant.target) return grant;
   return confineById(grant, scope) ?? wrong(`the id is of another scope, and ${CONFINED_PROBLEM}`);
@@ -116,9 +116,9 @@ function confineById(grant: LinkGrant, scope: string | undefined): LinkGrant | u
  *
  * @param members has `value` as JSON text. Undefined members count as missing.
  */
-export function readLink(
+export function readLinkGrant(
   action: LinkAction,
-  members: Members,
+  members: ParameterMembers,
   { nowMs, isWorkflow }: LinkContext,
 ): LinkGrant | string {
   const stray = Object.keys(members).find(
@@ -140,7 +140,7 @@ export function readLink(
   return `the names and texts of a link can have at most ${GRANT_BYTES_MAX} bytes together`;
 }
 
-function readTarget(action: LinkAction, members: Members): LinkTarget | string {
+function readTarget(action: LinkAction, members: ParameterMembers): LinkTarget | string {
   const { awakeable, invocation, workflow, key, scope, promise } = members;
   const problem =
     action === "result"
@@ -173,7 +173,7 @@ const AWAKEABLE_INDEX_MIN = 17;
 
 type Content = Pick<LinkGrant, "fixed" | "body" | "bytesMax" | "title" | "button">;
 
-function readContent(action: LinkAction, members: Members): Content | string {
+function readContent(action: LinkAction, members: ParameterMembers): Content | string {
   const texts: Partial<Record<keyof typeof TEXT_BYTES_MAX, string>> = {};
   for (const name of ["value", "reason", "title", "button"] as const) {
     const given = members[name];

@@ -6,7 +6,7 @@ import { formatDuration } from "#base/duration";
 import { parseWholeMs } from "#core/model/rate-text";
 import { GRANT_MS } from "#security/signing/grant";
 
-export type Members = Readonly<Record<string, unknown>>;
+export type ParameterMembers = Readonly<Record<string, unknown>>;
 
 const PARAMETER_BYTES_MAX = 8 * 1024;
 /** The longest TTL, about 100 years. It keeps expiry times within the printable range. */
@@ -17,7 +17,10 @@ const decoder = new TextDecoder();
  * Parses a JSON object that may have only the members of `example`. A null member counts as
  * missing, and a null parameter as an empty object.
  */
-export function readMembers(parameter: Uint8Array, example: Members): Members | string {
+export function readMembers(
+  parameter: Uint8Array,
+  example: ParameterMembers,
+): ParameterMembers | string {
   if (parameter.length > PARAMETER_BYTES_MAX) {
     return `its parameter can have at most ${PARAMETER_BYTES_MAX} bytes`;
   }
@@ -33,7 +36,7 @@ export function readMembers(parameter: Uint8Array, example: Members): Members | 
     return problem;
   }
   if (typeof value !== "object" || Array.isArray(value)) return problem;
-  const members = Object.entries(value as Members).filter(([, member]) => member !== null);
+  const members = Object.entries(value as ParameterMembers).filter(([, member]) => member !== null);
   return members.every(([name]) => allowed.includes(name)) ? Object.fromEntries(members) : problem;
 }
 

@@ -22,10 +22,10 @@ import { needsTouch } from "#core/state-machine/streams/stream-rows";
 import type { PartitionHost } from "#runtime/partition/index";
 import {
   readStream,
-  STREAM,
-  type StoredPage,
-  type StoredRead,
-  type StreamFacts,
+  STREAM_QUERY,
+  type StoredStreamPage,
+  type StreamMetadata,
+  type StreamReadRequest,
 } from "#runtime/partition/inspection/stream-question";
 import { pausedRefusal } from "#runtime/partition/leadership/refusals";
 import type { Encryption } from "#security/encryption/index";
@@ -35,7 +35,7 @@ import {
   UNFINISHED_BYTES_MAX,
   unfinishedCharacter,
 } from "./split-character.ts";
-import { WriteLane } from "./write-lane.ts";
+import { StreamWriteQueue } from "./write-lane.ts";
 
 export interface StreamRead {
   readonly address: StreamAddress;
@@ -65,7 +65,7 @@ export interface ReadAppend extends StreamMessages {
   readonly drop?: number | undefined;
 }
 
-export interface StreamPage extends Omit<ChunkPage, "chunks">, StreamFacts {
+export interface StreamPage extends Omit<ChunkPage, "chunks">, StreamMetadata {
   readonly chunks: readonly ReadAppend[];
   /**
    * If a text page starts in the middle of a character, the bytes of that character from earlier
@@ -103,7 +103,7 @@ const IDS_MAX = 20_000;
  */
 export class StreamService {
   readonly #options: StreamServiceOptions;
-  readonly #lanes = new Map<number, WriteLane>();
+  readonly #writeQueues = new Map<number, StreamWriteQueue>();
   readonly #ids = new Map<string, InvocationId>();
   readonly #touching = new Map<InvocationId, Promise<unknown>>();
   #sender: string | undefined;
@@ -132,7 +132,7 @@ export class StreamService {
     this.#waitingCount++;
     this.#waitingBytes += bytes;
     try {
-      return await this.#laneOf(id).write({ id, address, write });
+      return await this.#writeQueueOf(id).write({ id, address, write });
     } finally {
       this.#waitingCount--;
       this.#waitingBytes -= bytes;
@@ -163,7 +163,7 @@ export class StreamService {
    * Reads backwards to the append in which a page's first character begins, and returns the
    * character's earlier bytes.
    */
-  async #findLead(read: StoredRead, { from, born }: StoredPage): Promise<Uint8Array> {
+  async #findLead(read: StreamReadRequest, { from, born }: StoredStreamPage): Promise<Uint8Array> {
     const parts: Uint8Array[] = [];
     const first = Math.max(0, from.position - UNFINISHED_BYTES_MAX);
     for (let position = from.position - 1; position >= first; position--) {
@@ -180,12 +180,12 @@ export class StreamService {
     return this.#options.host.partitionOf(this.#idOf(address));
   }
 
-  async #find(read: StoredRead, signal: AbortSignal | undefined) {
+  async #find(read: StreamReadRequest, signal: AbortSignal | undefined) {
     const { host, clock, scheduler } = this.#options;
     const partitionId = host.partitionOf(read.id);
     const replica = read.born === undefined ? undefined : host.processor(partitionId);
     if (replica === undefined || replica.isQuarantined) {
-      return host.ask(STREAM, { partitionId, ...read }, signal);
+      return host.ask(STREAM_QUERY, { partitionId, ...read }, signal);
     }
     const startedAtMs = clock.monotonicMs();
     try {
@@ -197,7 +197,7 @@ export class StreamService {
     // The replica may be stale, disconnected or gone, so only the leader can confirm that there is
     // nothing to read.
     const waitMs = Math.max(0, Math.floor(read.waitMs - (clock.monotonicMs() - startedAtMs)));
-    return host.ask(STREAM, { partitionId, ...read, waitMs }, signal);
+    return host.ask(STREAM_QUERY, { partitionId, ...read, waitMs }, signal);
   }
 
   /**
@@ -212,16 +212,16 @@ export class StreamService {
     return touching;
   }
 
-  #laneOf(id: InvocationId): WriteLane {
+  #writeQueueOf(id: InvocationId): StreamWriteQueue {
     const partitionId = this.#options.host.partitionOf(id);
-    let lane = this.#lanes.get(partitionId);
-    if (lane === undefined) {
+    let queue = this.#writeQueues.get(partitionId);
+    if (queue === undefined) {
       const send = (number: number, writes: readonly AddressedWrite[]) =>
         this.#send(id, number, writes);
-      lane = new WriteLane({ defer: this.#options.defer, send });
-      this.#lanes.set(partitionId, lane);
+      queue = new StreamWriteQueue({ defer: this.#options.defer, send });
+      this.#writeQueues.set(partitionId, queue);
     }
-    return lane;
+    return queue;
   }
 
   async #send(id: InvocationId, number: number, writes: readonly AddressedWrite[]) {
@@ -255,7 +255,7 @@ export class StreamService {
 }
 
 /** @throws ServerError `KEY_DESTROYED`, `SEALED_DATA_DAMAGED` */
-function readable(page: StoredPage, encryption: Encryption | undefined): StreamPage {
+function readable(page: StoredStreamPage, encryption: Encryption | undefined): StreamPage {
   if (encryption === undefined && page.chunks.every(({ drop }) => drop === undefined)) return page;
   const chunks = page.chunks.map(({ data: stored, count, after, drop }) => {
     const data = encryption?.decryptor.requireValue(stored) ?? stored;

@@ -11,7 +11,7 @@ interface Waiting {
   readonly reject: (error: unknown) => void;
 }
 
-export interface WriteLaneOptions {
+export interface StreamWriteQueueOptions {
   /** Runs the callback after the event loop has processed pending input. */
   defer(run: () => void): void;
   /** Sends a batch to the leader to be applied. Batches are numbered from 1. */
@@ -23,13 +23,13 @@ export interface WriteLaneOptions {
  * and writes that arrive meanwhile form the next batch. This keeps the writes in order, and a busy
  * partition gets few log records.
  */
-export class WriteLane {
-  readonly #options: WriteLaneOptions;
+export class StreamWriteQueue {
+  readonly #options: StreamWriteQueueOptions;
   #waiting: Waiting[] = [];
   #number = 0;
   #isBusy = false;
 
-  constructor(options: WriteLaneOptions) {
+  constructor(options: StreamWriteQueueOptions) {
     this.#options = options;
   }
 

@@ -24,12 +24,12 @@ import {
   isWithinRestrictions,
   type TokenRestrictions,
 } from "#security/permissions/limits";
-import { accept, acceptCall, refusalOfLimit } from "./flow-refusal.ts";
+import { acceptCall, refusalOfLimit, requireChecked } from "./flow-refusal.ts";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 import { validateInput } from "./input-rules.ts";
 import { refuseRoutingFailure } from "./routing-failure.ts";
 
-export interface Entrance {
+export interface CallEntryContext {
   readonly partitions: PartitionClient;
   readonly random: Random;
   readonly clock: Clock;
@@ -101,19 +101,19 @@ export function admitCall(
     limits,
     onOutside,
     problemOfScope,
-  }: Pick<Entrance, "features" | "limits" | "onOutside" | "problemOfScope">,
-  keyPlace = "",
+  }: Pick<CallEntryContext, "features" | "limits" | "onOutside" | "problemOfScope">,
+  keyHint = "",
 ): AdmittedCall {
   const { entry, key, scope, idempotencyKey } = address;
   requireCallable(entry, address.mayBePrivate);
-  requireFittingKey(entry, key, keyPlace);
+  requireFittingKey(entry, key, keyHint);
   if (idempotencyKey !== undefined && entry.plainTarget.handlerType === "workflow") {
     throw invalidArgument(
       "cannot use the idempotency key with workflow handlers. " +
         "The handler invocation will already be idempotent by the workflow key itself.",
     );
   }
-  const target = accept(resolveTarget(entry, { key, scope }, features));
+  const target = requireChecked(resolveTarget(entry, { key, scope }, features));
   if (limits !== undefined && !isWithinRestrictions(limits, target)) {
     onOutside?.();
     throw new IngressError("ROLE_INSUFFICIENT", describeRefusal(limits));
@@ -137,7 +137,7 @@ export function admitCall(
 export function prepareCall(
   admitted: AdmittedCall,
   content: CallContent,
-  entrance: Entrance,
+  entrance: CallEntryContext,
 ): () => Promise<CallReply> {
   const command = buildCommand(admitted, content, entrance);
   return () => submitCall(command, entrance, content.caller);
@@ -146,7 +146,7 @@ export function prepareCall(
 /** Submits a command from `buildCommand` to its partition. */
 export function submitCall(
   command: CallCommand,
-  { partitions }: Entrance,
+  { partitions }: CallEntryContext,
   caller?: Caller,
 ): Promise<CallReply> {
   return partitions.request(command.request.id, command, caller).then(expectReply, refuse);
@@ -159,13 +159,13 @@ export function submitCall(
 export function buildCommand(
   { entry, target, idempotencyKey: givenKey }: AdmittedCall,
   content: CallContent,
-  entrance: Entrance,
+  entrance: CallEntryContext,
 ): CallCommand {
   const { wayIn, mode, payload, contentType, clientAddress } = content;
   // Clients see only the first error, so the checks run in the same order as in Restate.
   validateInput(entry.resolved.inputRules, { contentType, bodyIsEmpty: payload.length === 0 });
   const startMs = content.startMs();
-  const limitKey = accept(checkLimitKey(content.limitKey, target.scope));
+  const limitKey = requireChecked(checkLimitKey(content.limitKey, target.scope));
   const headers = content.headers();
   if (startMs !== undefined && mode === "call") throw delayOnCall();
   const { id, isFresh, idempotencyKey, retention, flow } = acceptCall(
@@ -252,12 +252,12 @@ function requireCallable(
 function requireFittingKey(
   { plainTarget: { service, serviceType } }: HandlerEntry,
   key: string | undefined,
-  keyPlace: string,
+  keyHint: string,
 ): void {
   if ((key === undefined) === (serviceType === "service")) return;
   const text =
     key === undefined
-      ? `'${service}' has one instance per key: name it${keyPlace === "" ? "" : `, as ${keyPlace}`}`
+      ? `'${service}' has one instance per key: name it${keyHint === "" ? "" : `, as ${keyHint}`}`
       : `'${service}' is a service without keys: leave out the key '${key}'`;
   throw invalidArgument(text);
 }

@@ -4,7 +4,7 @@ import { type Failure, RETRY_AFTER } from "#core/model/index";
 import { type BuiltCall, buildCall, type NewCall } from "#runtime/calls/build-call";
 import type { IdSources } from "#runtime/calls/call-identity";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
-import type { Checked, FlowProblem } from "#runtime/calls/scope-checks";
+import type { FlowCheckResult, FlowProblem } from "#runtime/calls/scope-checks";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 
 const TOO_MANY_CALLS = 429;
@@ -14,7 +14,7 @@ const TOO_MANY_CALLS = 429;
  *
  * @throws IngressError that describes the problem otherwise
  */
-export function accept<T>(checked: Checked<T>): T {
+export function requireChecked<T>(checked: FlowCheckResult<T>): T {
   if (checked.ok) return checked.value;
   const { problem } = checked;
   const isOff = problem.kind === "scopes-off" || problem.kind === "scoped-objects-off";

@@ -14,7 +14,7 @@ export interface AuditLogOptions extends AuditQueueOptions {
    * Whether this node leads the audit partition, and the partition has maintenance to do even
    * without new entries.
    */
-  needsCare(keepFromMs: number): boolean;
+  needsMaintenance(keepFromMs: number): boolean;
 }
 
 /** The information about a request that is available when it has ended. */
@@ -188,7 +188,7 @@ export class AuditLog {
    * needs an empty batch.
    */
   #scheduleMaintenance(): void {
-    const { scheduler, clock, retentionMs, needsCare } = this.#options;
+    const { scheduler, clock, retentionMs, needsMaintenance: needsCare } = this.#options;
     this.#maintenance = scheduler.after(MAINTENANCE_MS, () => {
       if (needsCare(clock.nowMs() - retentionMs)) this.#queue.sendEmpty();
       this.#scheduleMaintenance();

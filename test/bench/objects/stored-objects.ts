@@ -6,7 +6,7 @@ import { NEWEST_FORMAT } from "#core/records/formats";
 import type { CataloguedService } from "#core/state-machine/objects/catalogue";
 import { type KeyValueEngine, WriteBatch } from "#engine";
 import { equalPartitionOf } from "#partitioning";
-import { cacheRooms } from "#runtime/partition-store/cache-budgets";
+import { createCacheBudgets } from "#runtime/partition-store/cache-budgets";
 import { CATALOGUED_SERVICES } from "#runtime/partition-store/catalogue-rows";
 import { instanceFormat } from "#runtime/partition-store/formats";
 import { instancePartitionKey, PartitionStore } from "#runtime/partition-store/index";
@@ -31,7 +31,12 @@ const EMPTY = new Uint8Array(0);
 const service = SERVICES.counter;
 
 export function openStores(engine: KeyValueEngine): Promise<PartitionStore[]> {
-  const options = { engine, rooms: cacheRooms(), isLocal: () => true, format: () => NEWEST_FORMAT };
+  const options = {
+    engine,
+    budgets: createCacheBudgets(),
+    isLocal: () => true,
+    format: () => NEWEST_FORMAT,
+  };
   return Promise.all(
     PARTITION_IDS.map((partitionId) => PartitionStore.open({ ...options, partitionId })),
   );
@@ -64,7 +69,7 @@ export async function storeObjects(engine: KeyValueEngine, count: number, writte
 }
 
 function writerOf(partitionId: number, { epoch, fields }: CataloguedService, sinceMs: number) {
-  const instances = instanceFormat(partitionId, cacheRooms(), new KnownScopes(partitionId));
+  const instances = instanceFormat(partitionId, createCacheBudgets(), new KnownScopes(partitionId));
   const prefix = (table: number) => tablePrefix(partitionId, table);
   const queue = concat(prefix(TABLES.objectQueue), textKey(`${service}/`));
   return (batch: WriteBatch, object: { instance: string; scope: string; index: number }): void => {

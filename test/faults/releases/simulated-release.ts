@@ -7,18 +7,22 @@ import {
   type ReleaseBlocker,
 } from "#core/model/index";
 import { cart, register } from "#fixtures/release-registry";
-import type { TrialFacts } from "#runtime/invoker/index";
+import type { TrialInfo } from "#runtime/invoker/index";
 import { TrialCounts } from "#runtime/releases/trial-counts";
-import { judge, type Verdict } from "#runtime/releases/verdict";
+import { judgeRelease, type ReleaseVerdict } from "#runtime/releases/verdict";
 import {
   isRunning,
   lastChangeOf,
   type ReleaseChange,
   releaseNameOf,
 } from "#runtime/schema/release";
-import { decide, type ReleaseWish, requireRelease } from "#runtime/schema/release-changes";
+import {
+  applyReleaseDecision,
+  type RequestedReleaseSettings,
+  requireRelease,
+} from "#runtime/schema/release-changes";
 import { EMPTY_SCHEMA_DOCUMENT } from "#runtime/schema/schema-document";
-import { placeOf } from "#runtime/schema/split";
+import { drawSide } from "#runtime/schema/split";
 import { SimRandom } from "../../simulation/sim-random.ts";
 
 const LOOK_MS = 2_000;
@@ -72,7 +76,7 @@ class Attempts {
     this.#workload = workload;
   }
 
-  begin(call: Call, facts: TrialFacts, backoffMs = 500, sinceMs = this.nowMs): void {
+  begin(call: Call, facts: TrialInfo, backoffMs = 500, sinceMs = this.nowMs): void {
     const isNew = facts.deploymentId === facts.release.deploymentId;
     const behaviour = this.#workload.behave({ ...call, atMs: this.nowMs }, isNew);
     const { outcome, durationMs, sleepMs } = behaviour;
@@ -121,14 +125,14 @@ class Attempts {
 export function playRelease(
   seed: number,
   workload: Workload,
-  wish: ReleaseWish,
+  wish: RequestedReleaseSettings,
   endMs: number,
 ): Played {
   const old = register(EMPTY_SCHEMA_DOCUMENT, "old", { services: [cart()], nowMs: 0 });
   let { document, id } = register(old.document, `new-${seed}`, { release: wish, nowMs: 1 });
   const attempts = new Attempts(workload);
   const totals = { calls: 0, newCalls: 0 };
-  let verdict: Verdict | undefined;
+  let verdict: ReleaseVerdict | undefined;
   for (let lookMs = LOOK_MS; lookMs <= endMs; lookMs += LOOK_MS) {
     const release = requireRelease(document, id);
     if (!isRunning(release)) break;
@@ -139,7 +143,7 @@ export function playRelease(
     ) {
       const call = workload.nextCall(attempts.nowMs);
       if (attempts.heldKeys.has(call.key)) continue;
-      const placed = placeOf(
+      const placed = drawSide(
         { release, oldId: old.id },
         `inv_${totals.calls++}` as InvocationId,
         { key: workload.blocks === "singleton" ? undefined : call.key, scope: undefined },
@@ -156,9 +160,10 @@ export function playRelease(
       });
     }
     const cohorts = attempts.counts.cohortsOf(releaseNameOf(release));
-    verdict = judge(release, cohorts, lookMs);
+    verdict = judgeRelease(release, cohorts, lookMs);
     const { decision } = verdict;
-    if (decision !== undefined) document = decide(document, release, decision, lookMs);
+    if (decision !== undefined)
+      document = applyReleaseDecision(document, release, decision, lookMs);
   }
   const { waitsFor, problem } = verdict ?? {};
   return { ...lastChangeOf(requireRelease(document, id)), ...totals, waitsFor, problem };

@@ -100,7 +100,7 @@ export class MemoryDocuments implements DocumentStore {
 
 /** Partitions that answer what a test tells them to, and remember what they were asked. */
 export class FakePartitions implements PartitionClient {
-  homeBuckets(): undefined {}
+  localBuckets(): undefined {}
 
   readonly requests: PartitionRequest[] = [];
   readonly partitionKeys: bigint[] = [];
@@ -299,7 +299,7 @@ export async function startAdmin(
       inspect: async () => undefined,
     },
     changes: {
-      subscribe: () => ({ hasNews: false, next: async () => undefined, close: () => undefined }),
+      subscribe: () => ({ hasChanges: false, next: async () => undefined, close: () => undefined }),
     },
     schedules: async function* () {},
     objectLists: { list: () => Promise.reject(new Error("These tests list no objects")) },

@@ -21,7 +21,7 @@ import type {
   ScheduleFilter,
   StateRow,
 } from "#runtime/partition/index";
-import { runOf, type StoredRun } from "#runtime/partition/stored-runs";
+import { runOf, type StoredJournalRun } from "#runtime/partition/stored-runs";
 import { silentLogger } from "../cluster/log-store/log-harness.ts";
 import { EMPTY_RULES, snapshotOf } from "./schema-fixture.ts";
 
@@ -122,7 +122,7 @@ export class FakeScanner implements PartitionScanner {
     return this.#pages("invocations", filter, rows);
   }
 
-  journal(filter: ScanFilter): AsyncIterable<readonly StoredRun[]> {
+  journal(filter: ScanFilter): AsyncIterable<readonly StoredJournalRun[]> {
     const rows = this.journalRows.filter(
       (row) => (filter.invocationId ?? row.invocationId) === row.invocationId,
     );

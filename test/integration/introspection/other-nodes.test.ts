@@ -59,7 +59,7 @@ test("a follower that is ahead of its leader keeps no old journal", async () => 
 test("a row that arrives during the build is there once, though a leader was away", async () => {
   life = await IndexedCluster.start();
   const { feed } = life.cluster.node(3).host;
-  const tellAll = feed.tellAll.bind(feed);
+  const tellAll = feed.sendAllRows.bind(feed);
   vi.spyOn(feed, "tellAll").mockImplementationOnce(async (partitionId) => {
     await life.send(ID, "hold");
     // This makes the leader write the row.

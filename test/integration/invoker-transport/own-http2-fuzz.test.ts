@@ -4,7 +4,7 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { FRAME } from "#platform/http2/protocol";
-import { targetOf } from "#runtime/invoker/transport/deployment-target";
+import { deploymentTargetOf } from "#runtime/invoker/transport/deployment-target";
 import { OwnHttp2Transport } from "#runtime/invoker/transport/own-http2/pool";
 import { TRANSPORT_DEFAULTS } from "#runtime/invoker/transport/transport-options";
 import { Recorder } from "./peers.ts";
@@ -89,7 +89,7 @@ test("random frames never crash, and every stream ends exactly once", {
     fc.asyncProperty(anyChunks, fc.boolean(), async (chunks, isPaused) => {
       attack = chunks;
       const uri = `http://127.0.0.1:${peer.port}`;
-      const transport = new OwnHttp2Transport(targetOf(uri), {
+      const transport = new OwnHttp2Transport(deploymentTargetOf(uri), {
         ...TRANSPORT_DEFAULTS,
         // All requests on the connection that waits for them.
         connectionsMax: 1,

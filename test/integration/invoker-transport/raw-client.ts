@@ -1,7 +1,7 @@
 /** One client of ours against one raw server: the setting of the frame-level tests. */
 
 import { FRAME } from "#platform/http2/protocol";
-import { targetOf } from "#runtime/invoker/transport/deployment-target";
+import { deploymentTargetOf } from "#runtime/invoker/transport/deployment-target";
 import { OwnHttp2Transport } from "#runtime/invoker/transport/own-http2/pool";
 import type { RequestStream, Transport } from "#runtime/invoker/transport/transport";
 import {
@@ -38,7 +38,7 @@ export async function start(
   // Not `createTransport`: frames are looked at one by one, so nothing may be sent again.
   // One connection, since the servers here answer no pings unless a test does.
   const options = { ...TRANSPORT_DEFAULTS, connectionsMax: 1, ...overrides };
-  const started = new OwnHttp2Transport(targetOf(uri), options);
+  const started = new OwnHttp2Transport(deploymentTargetOf(uri), options);
   peer = startedPeer;
   transport = started;
   return {

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { InvocationId } from "#core/model/index";
-import { Suspects } from "#runtime/invoker/index";
+import { CrashSuspects } from "#runtime/invoker/index";
 import { FakeNode } from "../../unit/runtime/invoker/fake-node.ts";
 import { output, run } from "../../unit/runtime/invoker/messages.ts";
 import { kindsOf } from "../../unit/runtime/invoker/observations.ts";
@@ -24,7 +24,7 @@ afterEach(() => {
 
 class FragileNode extends FakeNode {
   constructor() {
-    super({ suspects: new Suspects(folder) });
+    super({ suspects: new CrashSuspects(folder) });
   }
 
   /** The deployment sends a large result, and the process ends while it is read. */

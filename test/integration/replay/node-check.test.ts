@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { TestServer } from "#libraries/testing/index";
-import type { AskRows } from "#runtime/replay-check/index";
+import type { QueryRows } from "#runtime/replay-check/index";
 import { until } from "../../compat/conformance/support/wait.ts";
 import { replayWith, rowsOf } from "./recording.ts";
 
@@ -186,7 +186,7 @@ test("short journals are read together, and a long one is replayed all the same"
   const lengths = [100_000, ...Array.from({ length: 39 }, (_, length) => length)];
   await Promise.all(lengths.map((length) => own.client(notes("a")).take(length)));
   let queries = 0;
-  const ask: AskRows = (query) => {
+  const ask: QueryRows = (query) => {
     queries++;
     return rowsOf(own)(query);
   };

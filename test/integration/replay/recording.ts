@@ -6,7 +6,7 @@ import * as restate from "@restatedev/restate-sdk";
 import type { ReplayReport } from "#core/api-types/replay-check";
 import type { TestServer } from "#libraries/testing/index";
 import {
-  type AskRows,
+  type QueryRows,
   type ReplayRequest,
   ReplayTarget,
   replayCalls,
@@ -25,7 +25,7 @@ export function step<T>(context: restate.Context, name: string, result: T | Prom
   });
 }
 
-export function rowsOf(server: TestServer): AskRows {
+export function rowsOf(server: TestServer): QueryRows {
   return async <T>(query: string) => {
     const response = await fetch(`${server.adminAPIBaseUrl()}/query`, {
       method: "POST",

@@ -7,7 +7,7 @@ import { MemoryEngine, WriteBatch } from "#engine";
 import { CRAMPED, PARTITION_ID, RELEASED, ROOMY, TestPartition } from "#fixtures/partition";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
 import { statusIn } from "#runtime/partition-store/ended-rows";
-import { withOwnRules } from "#runtime/partition-store/facts";
+import { withSeparateRules } from "#runtime/partition-store/facts";
 import { partitionDigest } from "#runtime/partition-store/index";
 import { TABLES, tablePrefix } from "#runtime/partition-store/keys";
 import { mayBeLeft, withoutAdditions } from "./additions.ts";
@@ -121,7 +121,7 @@ async function print(name: string, partition: TestPartition): Promise<PrintedRow
     if (row.key[2] === TABLES.journal) continue;
     if (row.key[2] === TABLES.facts) {
       // The rules stand here, or in a row of their own.
-      const [value = row.value, rules] = withOwnRules(row.value);
+      const [value = row.value, rules] = withSeparateRules(row.value);
       const facts = withoutAdditions(name, { key: row.key, value });
       rows.set(`${hex(facts.key)} ${hex(facts.value)}`, false);
       if (rules !== undefined) rows.set(`${hex(RULES_KEY)} ${hex(rules)}`, false);

@@ -16,8 +16,8 @@ test.each([
   ["beside a thin bar", 3_290, 3, 3],
   ["where no bar is", 700, 4, 0],
   ["behind the last bar", 9_000, 2, 6],
-])("a click %s means what is there", (_, atMs, lane, found) => {
-  expect(stepAt(STEPS, { atMs, lane, reachMs: 20 })?.index).toBe(found);
+])("a click %s means what is there", (_, atMs, row, found) => {
+  expect(stepAt(STEPS, { atMs, lane: row, reachMs: 20 })?.index).toBe(found);
 });
 
 test("a step without an end goes on", () => {

@@ -29,10 +29,10 @@ function said(
   schedules: FailingSchedule[] = [],
 ): string {
   const ended = { last_hour: { counts: [7, 5], failed: [0, 0] } } as unknown as Summary["ended"];
-  const troubles = listTroubles({ causes, as_of: NOW }, schedules);
+  const issues = listTroubles({ causes, as_of: NOW }, schedules);
   const { strong, rest, lead } = headlineOf(
     { counts, ended, indexing: null, sentence: "" },
-    troubles,
+    issues,
   );
   return `${strong}${rest} | ${lead}`;
 }
@@ -88,11 +88,11 @@ test("the change before a cause is one of its service, else a general one, and n
     change(130, "Shop"),
     change(4_000, "Shop"),
   ] as const;
-  const trouble = { since: ago(100), service: "Shop" };
+  const issue = { since: ago(100), service: "Shop" };
 
-  expect(changeBefore(trouble, [later, other, general, own, old])).toBe(own);
-  expect(changeBefore(trouble, [later, other, general, old])).toBe(general);
-  expect(changeBefore(trouble, [later, other, old])).toBeUndefined();
+  expect(changeBefore(issue, [later, other, general, own, old])).toBe(own);
+  expect(changeBefore(issue, [later, other, general, old])).toBe(general);
+  expect(changeBefore(issue, [later, other, old])).toBeUndefined();
 });
 
 test("all is not called well while the cluster has a problem", () => {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { register } from "#fixtures/release-registry";
 import { type AnnouncingParts, announceRelease } from "#node/announce-release";
-import { decide, requireRelease } from "#runtime/schema/release-changes";
+import { applyReleaseDecision, requireRelease } from "#runtime/schema/release-changes";
 import { EMPTY_SCHEMA_DOCUMENT } from "#runtime/schema/schema-document";
 
 test("a repeated event has its first id, and another decision after a restore has its own", async () => {
@@ -17,7 +17,12 @@ test("a repeated event has its first id, and another decision after a restore ha
     host: { request: (id: string) => ids.push(id) },
   };
   const announce = (to: "promoted" | "rolled-back", nowMs: number) => {
-    const ended = decide(document, requireRelease(document, id), { to, by: "operator" }, nowMs);
+    const ended = applyReleaseDecision(
+      document,
+      requireRelease(document, id),
+      { to, by: "operator" },
+      nowMs,
+    );
     return announceRelease(parts as unknown as AnnouncingParts, requireRelease(ended, id), 1);
   };
 

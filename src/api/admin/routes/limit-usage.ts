@@ -4,9 +4,9 @@ import { formatTime } from "#core/model/index";
 import { hashPattern } from "#core/model/rule-pattern";
 import { findSharedLimits } from "#runtime/calls/shared-limits";
 import {
-  askHolders,
   HISTORY_STEP_MS,
   type PartitionInspection,
+  queryHolders,
   RuleUses,
   type Stall,
 } from "#runtime/partition/index";
@@ -82,7 +82,7 @@ export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
     const holders =
       query.holders > 0
         ? await unlessSilent(
-            askHolders(limitUsage.homes, asking, (call) => isWithinRestrictions(limits, call)),
+            queryHolders(limitUsage.homes, asking, (call) => isWithinRestrictions(limits, call)),
           )
         : undefined;
     const history = await limitUsage.history();

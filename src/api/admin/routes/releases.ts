@@ -5,9 +5,13 @@
 import { z } from "zod";
 import type { ReleaseList, ReleaseReply } from "#core/api-types/releases";
 import { describeRelease } from "#runtime/releases/describe-release";
-import type { ReleaseKeeper } from "#runtime/releases/release-keeper";
+import type { ReleaseController } from "#runtime/releases/release-keeper";
 import { isRunning, type Release } from "#runtime/schema/release";
-import { adjustRelease, decide, requireRelease } from "#runtime/schema/release-changes";
+import {
+  adjustRelease,
+  applyReleaseDecision,
+  requireRelease,
+} from "#runtime/schema/release-changes";
 import type { AdminServices } from "../admin-services.ts";
 import { followDeclaredLimits, followExpiry } from "../declared-limits.ts";
 import { changeWithForecast } from "../expiry-forecast.ts";
@@ -17,7 +21,7 @@ import { queryBoolean } from "../request-body.ts";
 import { routeWith } from "../route.ts";
 
 export interface ReleaseServices extends AdminServices {
-  readonly releases: Pick<ReleaseKeeper, "inspect">;
+  readonly releases: Pick<ReleaseController, "inspect">;
 }
 
 const route = routeWith<ReleaseServices>();
@@ -96,7 +100,7 @@ const changeRelease = route({
     const id = deploymentIdOf(params["deployment"]);
     const { fingerprint } = services.registry;
     const { document } = await services.registry.changeReleases((before, nowMs) =>
-      adjustRelease(before, { id, wish: wishOf(body), fingerprint }, nowMs),
+      adjustRelease(before, { id, requested: wishOf(body), fingerprint }, nowMs),
     );
     return { status: 200, json: await inspected(services, requireRelease(document, id)) };
   },
@@ -126,7 +130,12 @@ function ending(to: "promoted" | "rolled-back", names: { verb: string; id: strin
       const { snapshot, expiry } = await changeWithForecast(services, plan, async (isDryRun) => ({
         snapshot: await registry.changeReleases(
           (document, nowMs) =>
-            decide(document, requireRelease(document, id), { to, by: "operator" }, nowMs),
+            applyReleaseDecision(
+              document,
+              requireRelease(document, id),
+              { to, by: "operator" },
+              nowMs,
+            ),
           isDryRun,
         ),
       }));

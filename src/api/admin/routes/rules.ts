@@ -4,8 +4,8 @@ import { ServerError } from "#core/errors/index";
 import { type PartialRuleLimits, queueNumberIn } from "#core/model/index";
 import { findWrittenPatternProblem, hashPattern } from "#core/model/rule-pattern";
 import {
+  type FlowRule,
   findPatternProblem,
-  type Rule,
   type RuleRegistry,
   type SchemaRegistry,
   ServiceReports,
@@ -117,7 +117,7 @@ const ruleSchema = z.object({
 const writtenRuleSchema = ruleSchema.extend({ pattern: writtenPatternSchema });
 
 /** Returns the pattern to store and, if that differs from the input, the input text for display. */
-function readPattern(text: string): Pick<Rule, "pattern" | "written"> {
+function readPattern(text: string): Pick<FlowRule, "pattern" | "written"> {
   const pattern = hashPattern(text);
   return { pattern, written: pattern === text ? undefined : text };
 }
@@ -227,7 +227,7 @@ const putRuleSet = route({
     }));
     const isDryRun = query.dry_run === true;
     const set = { name, rules: declared, isReplacing: query.replace === true };
-    const { book, changes } = await rules.apply(set, { isDryRun });
+    const { document: book, changes } = await rules.apply(set, { isDryRun });
     if (!isDryRun) await requireFollowed(awaitLimits);
     const warnings = new ServiceReports(registry.view(), book.rules).ofAllRules();
     return { status: 200, json: { changes, warnings } };
@@ -246,7 +246,7 @@ export async function requireFollowed(awaitLimits: RuleServices["awaitLimits"]):
   throw new ServerError("PARTITION_UNAVAILABLE", text);
 }
 
-function ruleBody(rule: Rule): Readonly<Record<string, unknown>> {
+function ruleBody(rule: FlowRule): Readonly<Record<string, unknown>> {
   return {
     pattern: rule.pattern,
     written: rule.written,

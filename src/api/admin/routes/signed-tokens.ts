@@ -17,7 +17,7 @@ import { outsideLimits } from "#runtime/partition/index";
 import {
   nameOfLink,
   printLink,
-  readLink,
+  readLinkGrant,
   shortenLink,
   subjectOfLink,
 } from "#runtime/streams/link-grants";
@@ -156,7 +156,7 @@ const createLink = route({
       throw outsideLimits(limits);
     }
     const handlers = new HandlerCache(() => services.registry.view());
-    const asked = readLink(
+    const asked = readLinkGrant(
       action,
       { ...members, value: value === undefined ? undefined : printJson(value) },
       {

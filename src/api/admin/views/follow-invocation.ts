@@ -4,11 +4,11 @@ import type { InvocationView } from "#core/api-types/views";
 import { type Step, StepReader } from "#core/journal/index";
 import type { InvocationId } from "#core/model/index";
 import {
-  type FollowedNews,
-  InvocationFollower,
   type InvocationProgress,
   type PartitionClient,
   type PartitionInspection,
+  ProgressFollower,
+  type ProgressUpdate,
 } from "#runtime/partition/index";
 import { invalidField } from "../admin-error.ts";
 import { eventOf, SIGN_OF_LIFE } from "./event-stream.ts";
@@ -76,10 +76,10 @@ class PageEvents {
   readonly #id: InvocationId;
   readonly #inspection: PartitionInspection;
   readonly #from: FollowedFrom;
-  readonly #follower: InvocationFollower;
+  readonly #follower: ProgressFollower;
   readonly #reader: StepReader;
   #epochMs: number | undefined;
-  #news: Promise<FollowedNews> | undefined;
+  #news: Promise<ProgressUpdate> | undefined;
   #told = "";
   isOver = false;
 
@@ -90,7 +90,7 @@ class PageEvents {
     // Steps are built from the whole journal, so read it from the start even if the client has a
     // part.
     const known = { incarnation: from.incarnation, entryCount: 0, mark: undefined };
-    this.#follower = new InvocationFollower(partitions, id, known);
+    this.#follower = new ProgressFollower(partitions, id, known);
     this.#reader = new StepReader(id);
   }
 

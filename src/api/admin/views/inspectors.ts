@@ -143,6 +143,6 @@ export function ask<Name extends keyof Questions>(
     partitionId,
     name,
     request: question,
-    patienceMs: PATIENCE_MS[name],
+    leaderTimeoutMs: PATIENCE_MS[name],
   });
 }

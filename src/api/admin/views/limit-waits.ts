@@ -8,15 +8,15 @@ import { formatTime, type InvocationId } from "#core/model/index";
 import { ticketName } from "#core/state-machine/flow-control/limit-tables";
 import type { Ticket } from "#core/state-machine/flow-control/tickets";
 import {
-  askCalls,
-  askGroupPlaces,
-  askHolders,
-  askPlaces,
-  type GroupPlace,
+  type GroupWait,
   type InspectedPartition,
   type InvocationWait,
   type LimitWaitRow,
   type PartitionInspection,
+  queryCalls,
+  queryGroupWaits,
+  queryHolders,
+  queryTicketPositions,
   waitOf,
 } from "#runtime/partition/index";
 import { isWithinRestrictions, type TokenRestrictions } from "#security/permissions/limits";
@@ -26,13 +26,13 @@ export interface Places {
   /** The wait of each ticket, by ticket name. */
   readonly tickets?: ReadonlyMap<string, LimitWaitRow>;
   /** The wait of each call in a group, by invocation id. */
-  readonly groups?: ReadonlyMap<InvocationId, GroupPlace> | undefined;
+  readonly groups?: ReadonlyMap<InvocationId, GroupWait> | undefined;
   /** The holders of slots, by the path of the level. */
   readonly holders?: ReadonlyMap<string, readonly SlotHolder[]> | undefined;
 }
 
 export type LimitWait = Extract<WaitingFor, { readonly kind: "limit" }>;
-type Seat = Parameters<typeof askGroupPlaces>[1][number];
+type Seat = Parameters<typeof queryGroupWaits>[1][number];
 type TicketWait = Omit<LimitWait, "since" | "step_index"> & { readonly since?: string };
 
 /**
@@ -60,7 +60,7 @@ export async function findPlaces(
     if (wait?.reason.kind === "group") seats.push({ id, homeId: wait.reason.homeId });
     if (wait !== undefined) tickets.push(...ticketsOf(wait).slice(0, TICKETS_MAX));
   }
-  const places = await askPlaces(homes, tickets);
+  const places = await queryTicketPositions(homes, tickets);
   // A node of an earlier version reports only that the client has limits, not which limits.
   const mayName = hidesPlaces !== true || limits !== undefined;
   const groups = mayName ? await unlessSilent(findRunners(homes, seats, limits)) : undefined;
@@ -81,7 +81,7 @@ export async function withHolders(
   const full = [...(places.tickets?.values() ?? [])].filter(({ cause }) => cause === "concurrency");
   if (homes === undefined || (hidesPlaces === true && limits === undefined)) return places;
   const query = { levels: [...new Set(full.map(({ path }) => path))], grantsMax: HOLDERS_MAX };
-  const holders = askHolders(homes, query, (target) => isWithinRestrictions(limits, target));
+  const holders = queryHolders(homes, query, (target) => isWithinRestrictions(limits, target));
   return { ...places, holders: await unlessSilent(holders) };
 }
 
@@ -93,11 +93,11 @@ async function findRunners(
   homes: PartitionInspection,
   seats: readonly Seat[],
   limits: TokenRestrictions | undefined,
-): Promise<ReadonlyMap<InvocationId, GroupPlace>> {
-  const places = await askGroupPlaces(homes, seats);
+): Promise<ReadonlyMap<InvocationId, GroupWait>> {
+  const places = await queryGroupWaits(homes, seats);
   if (limits === undefined) return places;
   const ids = [...places.values()].flatMap(({ runner }) => runner ?? []);
-  const calls = await askCalls(homes, { ids, isBrief: true });
+  const calls = await queryCalls(homes, { ids, isBrief: true });
   return new Map(
     Array.from(places, ([id, place]) => {
       const call = place.runner && calls.get(place.runner);

@@ -166,7 +166,7 @@ export class LiveAnswers {
   }
 
   #isCurrent({ isWhole, changeCount, staleAtMs }: Made): boolean {
-    const isSame = changeCount === this.#changeCount && this.#reader?.hasNews === false;
+    const isSame = changeCount === this.#changeCount && this.#reader?.hasChanges === false;
     return isWhole && isSame && performance.now() < staleAtMs;
   }
 

@@ -9,7 +9,7 @@ import type { Operation } from "#core/api-types/bulk";
 import type { RecentChange, ReleaseUpdate } from "#core/api-types/overview";
 import { parseFilter } from "#core/filter-words/index";
 import { formatTime, type ScheduleStatus } from "#core/model/index";
-import type { RuleBook, SchemaSnapshot } from "#runtime/schema/index";
+import type { RuleDocument, SchemaSnapshot } from "#runtime/schema/index";
 import { lastChangeOf, type ReleaseChange } from "#runtime/schema/release";
 import { currentReleaseOf } from "#runtime/schema/release-changes";
 
@@ -133,7 +133,7 @@ export function changesOfSettings(before: Document, after: Document, atMs: numbe
   );
 }
 
-export function changesOfRules({ rules }: RuleBook): readonly RecentChange[] {
+export function changesOfRules({ rules }: RuleDocument): readonly RecentChange[] {
   return rules.map(({ pattern, concurrency, flow, disabled, lastModifiedMs }) => {
     const limit =
       concurrency === undefined || flow !== undefined

@@ -16,7 +16,7 @@ import {
   type ObjectSettingName,
 } from "#core/model/object-settings";
 import {
-  limited,
+  capAtMaximum,
   resolveServiceOptions,
   type SchemaDefaults,
   type ServiceRevision,
@@ -48,7 +48,7 @@ export function settingsOf(revision: ServiceRevision, defaults: SchemaDefaults):
     }
     const wanted = options[key] ?? fallbacks[key];
     const isUnused = key === "inactivityTimeoutMs" && deployment.protocolMode !== "bidi-stream";
-    const isLimited = limited(wanted, key, defaults.maxima) !== wanted;
+    const isLimited = capAtMaximum(wanted, key, defaults.maxima) !== wanted;
     return {
       name,
       value: printSetting({ type }, effective[key]),

@@ -11,7 +11,7 @@ import {
 } from "#core/journal/index";
 import { type InvocationId, type InvocationStatus, parseAwakeableId } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
-import { entriesOfRun, type StoredRun } from "#runtime/partition/stored-runs";
+import { entriesOfRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
 import { inTurns } from "./in-turns.ts";
 import { type Moment, startedAtOf } from "./invocation-view.ts";
 import { failedAttempts, isForgotten } from "./journal-view.ts";
@@ -98,7 +98,7 @@ export async function readTimeSpent(
 
 /** Reads the steps from disk and drops their payloads, since a journal may have gigabytes. */
 async function readTimedSteps(
-  pages: AsyncIterable<readonly StoredRun[]>,
+  pages: AsyncIterable<readonly StoredJournalRun[]>,
   id: InvocationId,
   { metadata: { restartedFrom, createdAtMs } }: InvocationStatus,
 ) {

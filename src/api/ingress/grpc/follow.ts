@@ -4,9 +4,9 @@ import { COMMAND_TYPES, type InvocationId, type InvocationResult } from "#core/m
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import {
   callerOf,
-  InvocationFollower,
   type KnownProgress,
   type PartitionClient,
+  ProgressFollower,
 } from "#runtime/partition/index";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { refuseRoutingFailure, shuttingDown } from "#runtime/submit/routing-failure";
@@ -82,7 +82,7 @@ function encodeEvent(known: KnownProgress, event: Partial<FollowEvent>): Uint8Ar
 class FollowMessages {
   readonly #id: InvocationId;
   readonly #partitions: PartitionClient;
-  readonly #follower: InvocationFollower;
+  readonly #follower: ProgressFollower;
   #lastType: number | undefined;
   /** A pending attach, for a result that the partition will not retain. */
   #result: Promise<InvocationResult | undefined> | undefined;
@@ -91,7 +91,7 @@ class FollowMessages {
   constructor(id: InvocationId, known: KnownProgress, partitions: PartitionClient) {
     this.#id = id;
     this.#partitions = partitions;
-    this.#follower = new InvocationFollower(partitions, id, known);
+    this.#follower = new ProgressFollower(partitions, id, known);
   }
 
   /** Waits for the next update, and yields its events. */

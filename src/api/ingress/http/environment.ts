@@ -12,7 +12,7 @@ import type { HandlerCache } from "#runtime/calls/handler-cache";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { ObjectLists } from "#runtime/objects/object-lists";
 import type { Admission, PartitionClient } from "#runtime/partition/index";
-import type { LinkFacts, LinkRequest } from "#runtime/partition/inspection/link-question";
+import type { LinkRequest, LinkStatus } from "#runtime/partition/inspection/link-question";
 import type { GatePartitions } from "#runtime/submit/record-gate";
 import type { Audit } from "#security/audit/no-audit";
 import type { Authorizer } from "#security/auth/authorizer";
@@ -63,7 +63,7 @@ export interface LinkServices {
   readonly keys: Pick<SigningKeys, "verify">;
   /** Records refused links, even if calls are not audited. */
   readonly audit: Pick<Audit, "refuse">;
-  inspect(request: LinkRequest): Promise<LinkFacts>;
+  inspect(request: LinkRequest): Promise<LinkStatus>;
   pause(durationMs: number): Promise<void>;
 }
 

@@ -9,8 +9,8 @@ import { failureOf, type InvocationResult, LINKS_SERVICE } from "#core/model/ind
 import type { IngressResponse } from "#platform/listener/server-exchange";
 import {
   digestOfResult,
-  type LinkFacts,
   type LinkRequest,
+  type LinkStatus,
   type LinkSubject,
 } from "#runtime/partition/inspection/link-question";
 import { nameOfLink, subjectOfLink } from "#runtime/streams/link-grants";
@@ -133,7 +133,7 @@ async function nameOfTarget({ links, grant: { target }, subject }: Use): Promise
 async function inspect(
   { environment, links, grant, subject }: Use,
   more: Pick<LinkRequest, "madeAtMs" | "digest">,
-): Promise<LinkFacts> {
+): Promise<LinkStatus> {
   const facts = await links
     .inspect({ ...subject, ...more })
     .catch((error: unknown) => refuseRoutingFailure(error, "read"));
@@ -146,7 +146,7 @@ async function inspect(
   return facts;
 }
 
-function requireOpen({ state, endedWait }: LinkFacts): void {
+function requireOpen({ state, endedWait }: LinkStatus): void {
   if (state === "answered") throw answered();
   if (state === "ended") throw ended();
   if (endedWait !== "left") return;
@@ -186,7 +186,7 @@ async function complete(use: Use): Promise<IngressResponse> {
  * Inspects the link, and retries briefly if the handler is not waiting on it. A handler that sends
  * a reminder after a timeout waits again a moment later.
  */
-async function inspectPatiently(use: Use, digest: string): Promise<LinkFacts> {
+async function inspectPatiently(use: Use, digest: string): Promise<LinkStatus> {
   const asked = { madeAtMs: use.grant.madeAtMs, digest };
   for (const pauseMs of PAUSES_MS) {
     const facts = await inspect(use, asked);
@@ -196,7 +196,7 @@ async function inspectPatiently(use: Use, digest: string): Promise<LinkFacts> {
   return inspect(use, asked);
 }
 
-function submit({ environment, grant, subject }: Use, facts: LinkFacts, result: InvocationResult) {
+function submit({ environment, grant, subject }: Use, facts: LinkStatus, result: InvocationResult) {
   const { invocationId, signal = 0, promise } = subject;
   const common = { invocationId, result, ifOpen: true };
   const command =
@@ -213,7 +213,7 @@ function submit({ environment, grant, subject }: Use, facts: LinkFacts, result: 
     .catch((error: unknown) => refuseRoutingFailure(error, "read"));
 }
 
-function workflowOf({ target }: LinkGrant, { service, key, scope }: LinkFacts) {
+function workflowOf({ target }: LinkGrant, { service, key, scope }: LinkStatus) {
   if ("workflow" in target)
     return { service: target.workflow, key: target.key, scope: target.scope };
   assert(service !== undefined && key !== undefined, "with short links, leaders name the workflow");

@@ -1,6 +1,6 @@
 /** Encoded journals on their way to the query process. The two flat arrays are cheap to copy. */
 import { INVOCATION_ID_BYTES } from "#core/model/index";
-import type { StoredRun } from "#runtime/partition/stored-runs";
+import type { StoredJournalRun } from "#runtime/partition/stored-runs";
 
 export interface JournalPage {
   /**
@@ -16,7 +16,7 @@ export interface JournalPage {
 
 const NUMBERS = 3;
 
-export function packJournal(runs: readonly StoredRun[]): JournalPage {
+export function packJournal(runs: readonly StoredJournalRun[]): JournalPage {
   const numbers = new Uint32Array(runs.length * NUMBERS);
   const size = runs.reduce((sum, { chunk }) => sum + INVOCATION_ID_BYTES + chunk.length, 0);
   const bytes = new Uint8Array(size);
@@ -34,8 +34,12 @@ export function packJournal(runs: readonly StoredRun[]): JournalPage {
   return { numbers, bytes, scopes: hasScopes ? runs.map(({ scope }) => scope) : undefined };
 }
 
-export function unpackJournal({ numbers, bytes, scopes }: JournalPage): readonly StoredRun[] {
-  const runs: StoredRun[] = [];
+export function unpackJournal({
+  numbers,
+  bytes,
+  scopes,
+}: JournalPage): readonly StoredJournalRun[] {
+  const runs: StoredJournalRun[] = [];
   for (let at = 0, start = 0; at < numbers.length; at += NUMBERS) {
     const end = numbers[at + 2] as number;
     runs.push({

@@ -1,4 +1,4 @@
-import type { StoredRun } from "#runtime/partition/stored-runs";
+import type { StoredJournalRun } from "#runtime/partition/stored-runs";
 import type { ClientView } from "#security/permissions/view";
 import { callTargetsOf } from "../call-targets.ts";
 import { TABLES } from "../catalogue.ts";
@@ -136,7 +136,7 @@ async function readShortJournals(
 ): Promise<readonly (readonly never[])[] | undefined> {
   const [filter, ...others] = filters;
   if (entries === undefined || filter === undefined || others.length > 0) return undefined;
-  const runs: StoredRun[] = [];
+  const runs: StoredJournalRun[] = [];
   let emptyCount = 0;
   for await (const page of sources.scanner.journal(filter)) {
     // Pages are empty if they held only invocations that a token with limits may not see.

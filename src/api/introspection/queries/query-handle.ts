@@ -1,4 +1,4 @@
-import type { StoredRun } from "#runtime/partition/stored-runs";
+import type { StoredJournalRun } from "#runtime/partition/stored-runs";
 import type { ClientView } from "#security/permissions/view";
 import { callTargetsOf } from "../call-targets.ts";
 import type { Request } from "../process/supervisor.ts";
@@ -194,7 +194,7 @@ export class QueryHandle implements Request {
         rowCount += rows.length;
         return { kind: "page", queryId, columns: valuesOf(columns, rows, facts) };
       }
-      const runs: readonly StoredRun[] = rows;
+      const runs: readonly StoredJournalRun[] = rows;
       const callTargets = rowCount === 0 ? callTargetsOf(sources.schema()) : undefined;
       for (const { count } of runs) rowCount += count;
       return { kind: "journal-page", queryId, page: packJournal(runs), callTargets };

@@ -2,7 +2,7 @@ import { sleep } from "#async/sleep";
 import { backgroundScheduler } from "#async/timers";
 import { errorMessage } from "#base/error-message";
 import type { Logger } from "#base/logger";
-import type { InvocationFeed } from "#runtime/partition/index";
+import type { SqlIndexFeed } from "#runtime/partition/index";
 import type { KeySecrets } from "#security/encryption/index";
 import {
   type FromSqlIndex,
@@ -14,7 +14,7 @@ import {
 
 /** The dependencies that connect the index with the partitions. */
 export interface SqlIndexLinkOptions {
-  readonly feed: InvocationFeed;
+  readonly feed: SqlIndexFeed;
   readonly logger: Logger;
   /** Returns the secrets from which the keys of encrypted contents are derived. */
   readonly keys?: (() => KeySecrets | undefined) | undefined;
@@ -134,7 +134,7 @@ export class SqlIndexLink {
     } else if (request.ask === "catch-up") {
       this.keep();
       isWhole = await feed.catchUp(request.withAttempts);
-    } else if (request.ask === "tell-all") await feed.tellAll(request.partitionId);
+    } else if (request.ask === "tell-all") await feed.sendAllRows(request.partitionId);
     else if (request.ask === "rest" && busyShare() > BUSY_SHARE)
       await sleep(backgroundScheduler, REST_MS);
     const rows = request.ask === "in-flight" ? await feed.readInFlight() : undefined;

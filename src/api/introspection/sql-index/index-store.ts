@@ -4,8 +4,8 @@ import {
   type NotedState,
   type RowChange,
   readChanges,
+  readIndexRow,
   readInvocation,
-  readToldRow,
 } from "#runtime/partition/feed/sql-index-source";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { quote } from "../engine/query-engine.ts";
@@ -421,7 +421,7 @@ function addRow(
   { facts, wantsInput = false }: { readonly facts: TableFacts; readonly wantsInput?: boolean },
 ) {
   const { id, partitionId, attempt, awaits } = change;
-  const { status, input, result, keepsInput } = readToldRow(change.status, wantsInput);
+  const { status, input, result, keepsInput } = readIndexRow(change.status, wantsInput);
   const known = readInvocation({ id, partitionId, attempt, awaits }, status);
   const { createdAtMs, completedAtMs, state } = known;
   const rowKey = keyOf(id);

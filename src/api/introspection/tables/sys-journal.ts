@@ -1,7 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { payloadOf } from "#core/journal/index";
 import { entryTypeName, isNotificationType, nameOfCommand } from "#core/model/index";
-import type { StoredRun } from "#runtime/partition/stored-runs";
+import type { StoredJournalRun } from "#runtime/partition/stored-runs";
 import type { JournalRow } from "../journal-decoder.ts";
 import { journalEntryJson } from "../journal-entry-json.ts";
 import { columnsOf, PARTITION_KEY, table } from "../table.ts";
@@ -10,7 +10,7 @@ import { columnsOf, PARTITION_KEY, table } from "../table.ts";
 const SHORT_BYTES_MAX = 64;
 
 /** The scan reads encoded entries; `JournalDecoder` makes rows of them. */
-export const sysJournal = table<JournalRow, StoredRun>({
+export const sysJournal = table<JournalRow, StoredJournalRun>({
   name: "sys_journal",
   description: "One row for each entry in the journals of invocations",
   columns: columnsOf([

@@ -1,7 +1,7 @@
-import type { Rule } from "#runtime/schema/index";
+import type { FlowRule } from "#runtime/schema/index";
 import { type Column, columnsOf, table } from "../table.ts";
 
-export const sysRules = table<Rule>({
+export const sysRules = table<FlowRule>({
   name: "sys_rules",
   description:
     "Rules for how many calls run at a time; `sys_rule_limits` also has their other limits",
@@ -18,12 +18,12 @@ export const sysRules = table<Rule>({
 });
 
 /** A separate table, since Restate's tools expect `sys_rules` to have only Restate's columns. */
-export const sysRuleLimits = table<Rule>({
+export const sysRuleLimits = table<FlowRule>({
   name: "sys_rule_limits",
   description: "One row for each rule, with everything that it sets; null where it sets nothing",
   columns: [
-    ...(sysRules.columns as readonly Column<Rule>[]),
-    ...columnsOf<Rule>([
+    ...(sysRules.columns as readonly Column<FlowRule>[]),
+    ...columnsOf<FlowRule>([
       ["text-list rates", "Starts in any period, such as 500/1m", ({ flow }) => flow?.rates],
       ["text-list burst", "How much of a rate may start at once", ({ flow }) => flow?.burst],
       ["text-list budgets", "Use in a calendar hour, day or month", ({ flow }) => flow?.budgets],

@@ -11,11 +11,14 @@ import type { Attempt, AttemptAction, AttemptInputEvent } from "./attempt.ts";
 import { causeOf } from "./failure-cause.ts";
 import { advanceHead } from "./head.ts";
 import { advanceCommand, advanceMessage } from "./message.ts";
-import { fail, halfClose, NOTHING } from "./transitions.ts";
+import { fail, halfClose, NO_ACTIONS } from "./transitions.ts";
 
 /** Applies one event, and returns the actions to carry out in order. Do not modify the list. */
-export function advance(attempt: Attempt, event: AttemptInputEvent): readonly AttemptAction[] {
-  if (attempt.phase === "over") return NOTHING;
+export function advanceAttempt(
+  attempt: Attempt,
+  event: AttemptInputEvent,
+): readonly AttemptAction[] {
+  if (attempt.phase === "over") return NO_ACTIONS;
   switch (event.kind) {
     case "head":
       return advanceHead(attempt, event);
@@ -59,20 +62,20 @@ function push(
   encode: () => readonly Uint8Array[],
 ): readonly AttemptAction[] {
   // The entry was part of the replay, or was already sent.
-  if (entryIndex <= attempt.lastEntryIndex) return NOTHING;
+  if (entryIndex <= attempt.lastEntryIndex) return NO_ACTIONS;
   attempt.lastEntryIndex = entryIndex;
   return write(attempt, encode);
 }
 
 /** Sends a message, unless the request is half-closed. The next attempt then replays the entry. */
 function write(attempt: Attempt, encode: () => readonly Uint8Array[]): readonly AttemptAction[] {
-  if (attempt.phase !== "live") return NOTHING;
+  if (attempt.phase !== "live") return NO_ACTIONS;
   attempt.isAwaiting = false;
   return [{ kind: "write", buffers: encode() }];
 }
 
 function abort(attempt: Attempt): readonly AttemptAction[] {
-  const timeout = formatDuration(Math.floor(attempt.facts.abortTimeoutMs));
+  const timeout = formatDuration(Math.floor(attempt.context.abortTimeoutMs));
   const message = `the invocation stream was closed after the 'abort timeout' (${timeout}) fired.`;
   return fail(attempt, causeOf("RT0001", message), { isReset: true });
 }

@@ -31,7 +31,7 @@ import type {
 import type { RelatedCommand } from "./failure-cause.ts";
 
 /** The inputs of an attempt that are fixed when its stream opens. */
-export interface AttemptFacts extends CallingHandler {
+export interface AttemptContext extends CallingHandler {
   readonly target: InvocationTarget;
   readonly deploymentId: DeploymentId;
   readonly version: ProtocolVersion;
@@ -68,7 +68,7 @@ export type ResolvedCommand =
   | { readonly ok: false; readonly refusal: CommandRefusal };
 
 /** A command whose result has to be looked up first, such as a list of objects. */
-export interface LateCommand {
+export interface DeferredCommand {
   readonly ok?: undefined;
   /** Calls `onResolved` exactly once, and never synchronously. */
   lookUp(onResolved: (resolved: ResolvedCommand) => void): void;
@@ -81,7 +81,7 @@ export interface LateCommand {
 export type ResolveCommand = (
   command: WireCommand,
   caller: CallingHandler,
-) => ResolvedCommand | LateCommand;
+) => ResolvedCommand | DeferredCommand;
 
 export type AttemptInputEvent =
   | {
@@ -108,7 +108,7 @@ export type AttemptAction =
   | { readonly kind: "write"; readonly buffers: readonly Uint8Array[] }
   | { readonly kind: "half-close" }
   /** No further message may be passed to `advance` before the event `looked-up`. */
-  | { readonly kind: "look-up"; readonly frame: Frame; readonly late: LateCommand }
+  | { readonly kind: "look-up"; readonly frame: Frame; readonly late: DeferredCommand }
   | { readonly kind: "finish"; readonly outcome: AttemptOutcome };
 
 export type AttemptOutcome =
@@ -127,7 +127,7 @@ export type AttemptOutcome =
 
 /** Mutable state of an attempt; only `advance` changes it. */
 export interface Attempt {
-  readonly facts: AttemptFacts;
+  readonly context: AttemptContext;
   phase: "live" | "half-closed" | "over";
   hasHead: boolean;
   isPinned: boolean;
@@ -152,17 +152,17 @@ export interface Attempt {
  * @param unfinishedSteps steps of the replay that have no result; the attempt keeps the map
  */
 export function createAttempt(
-  facts: AttemptFacts,
+  context: AttemptContext,
   unfinishedSteps: Map<number, RelatedCommand> | undefined,
 ): Attempt {
   return {
-    facts,
-    phase: facts.isRequestResponse ? "half-closed" : "live",
+    context,
+    phase: context.isRequestResponse ? "half-closed" : "live",
     hasHead: false,
-    isPinned: facts.isPinned,
-    commandCount: facts.commandCount,
-    hasOutput: facts.hasOutput,
-    lastEntryIndex: facts.knownEntries - 1,
+    isPinned: context.isPinned,
+    commandCount: context.commandCount,
+    hasOutput: context.hasOutput,
+    lastEntryIndex: context.knownEntries - 1,
     hasProgress: false,
     awaitingOn: undefined,
     isAwaiting: false,

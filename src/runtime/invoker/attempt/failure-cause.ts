@@ -67,6 +67,6 @@ function readName(body: Uint8Array): string | undefined {
 }
 
 /** Returns the failure for a protocol violation by the deployment. */
-export function violation(message: string): AttemptFailure {
+export function protocolViolation(message: string): AttemptFailure {
   return causeOf("RT0012", message);
 }

@@ -1,7 +1,7 @@
 import { invocationContentType } from "#core/service-protocol/index";
 import type { Attempt, AttemptAction, AttemptInputEvent } from "./attempt.ts";
-import { causeOf, violation } from "./failure-cause.ts";
-import { fail, NOTHING } from "./transitions.ts";
+import { causeOf, protocolViolation } from "./failure-cause.ts";
+import { fail, NO_ACTIONS } from "./transitions.ts";
 
 type Head = Extract<AttemptInputEvent, { readonly kind: "head" }>;
 
@@ -28,14 +28,14 @@ export function advanceHead(attempt: Attempt, head: Head): readonly AttemptActio
     case 504:
       return fail(attempt, causeOf("RT0010", `service is temporarily unavailable: ${status}`));
     default:
-      return fail(attempt, violation(`unexpected http status code: ${status}`));
+      return fail(attempt, protocolViolation(`unexpected http status code: ${status}`));
   }
 }
 
 function refusedVersion(attempt: Attempt): string {
   return (
     "the SDK deployed on the deployment does not support the service protocol version " +
-    `${attempt.facts.version}, it replied with 415`
+    `${attempt.context.version}, it replied with 415`
   );
 }
 
@@ -43,10 +43,10 @@ function checkContentType(
   attempt: Attempt,
   contentType: string | undefined,
 ): readonly AttemptAction[] {
-  const expected = invocationContentType(attempt.facts.version);
-  if (contentType === expected) return NOTHING;
+  const expected = invocationContentType(attempt.context.version);
+  if (contentType === expected) return NO_ACTIONS;
   const actual = contentType === undefined ? "no content type" : `content type '${contentType}'`;
-  return fail(attempt, violation(`the response has ${actual}, expected '${expected}'`), {
+  return fail(attempt, protocolViolation(`the response has ${actual}, expected '${expected}'`), {
     isReset: true,
   });
 }

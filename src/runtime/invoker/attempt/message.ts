@@ -20,15 +20,20 @@ import {
   type WireCommand,
 } from "#core/service-protocol/index";
 import type { Attempt, AttemptAction, CommandRefusal, ResolvedCommand } from "./attempt.ts";
-import { causeOf, causeOfCommand, type RelatedCommand, violation } from "./failure-cause.ts";
+import {
+  causeOf,
+  causeOfCommand,
+  protocolViolation,
+  type RelatedCommand,
+} from "./failure-cause.ts";
 import { noteStep } from "./own-steps.ts";
 import { findFailedPrecondition } from "./precondition.ts";
 import { advanceEnd, advanceErrorMessage, advanceSuspension } from "./terminal-message.ts";
-import { fail, NOTHING } from "./transitions.ts";
+import { fail, NO_ACTIONS } from "./transitions.ts";
 
 const COMMANDS_START = 0x0400;
 const CUSTOM_START = 0xfc00;
-const CUT = { isReset: true } as const;
+const RESET = { isReset: true } as const;
 
 /** Applies one message, or fails the attempt if the message is too large to read. */
 export function advanceMessage(
@@ -37,11 +42,11 @@ export function advanceMessage(
 ): readonly AttemptAction[] {
   if (frame.kind === "oversize") {
     const size = `message of ${frame.bodyBytes} bytes`;
-    const message = `${size} is larger than the limit of ${attempt.facts.bodyBytesMax} bytes`;
-    return fail(attempt, causeOf("RT0003", message), CUT);
+    const message = `${size} is larger than the limit of ${attempt.context.bodyBytesMax} bytes`;
+    return fail(attempt, causeOf("RT0003", message), RESET);
   }
   if (!attempt.hasHead) {
-    return fail(attempt, violation("received a message before the response head"), CUT);
+    return fail(attempt, protocolViolation("received a message before the response head"), RESET);
   }
   attempt.isAwaiting = false;
   try {
@@ -50,7 +55,7 @@ export function advanceMessage(
       : advanceEntry(attempt, frame);
   } catch (error) {
     if (!(error instanceof WireFormatError)) throw error;
-    return fail(attempt, violation(malformed(frame.type, error.message)), CUT);
+    return fail(attempt, protocolViolation(malformed(frame.type, error.message)), RESET);
   }
 }
 
@@ -75,10 +80,10 @@ function advanceControl(attempt: Attempt, frame: Frame): readonly AttemptAction[
     case CONTROL_TYPES.proposeRunCompletion:
       return advanceProposal(attempt, frame);
     case CONTROL_TYPES.awaitingOn:
-      if (attempt.facts.version < 7) return unexpected(attempt, frame.type);
-      attempt.awaitingOn = decodeAwaitingOn(frame.body, attempt.facts.futureDepthMax);
+      if (attempt.context.version < 7) return unexpected(attempt, frame.type);
+      attempt.awaitingOn = decodeAwaitingOn(frame.body, attempt.context.futureDepthMax);
       attempt.isAwaiting = true;
-      return NOTHING;
+      return NO_ACTIONS;
     default:
       return unexpected(attempt, frame.type);
   }
@@ -93,13 +98,13 @@ function unexpected(attempt: Attempt, type: number): readonly AttemptAction[] {
   const message = isKnown
     ? `received unexpected message: ${printedType(type)}`
     : `unknown protocol.message code 0x${type.toString(16).toUpperCase().padStart(4, "0")}`;
-  return fail(attempt, violation(message), CUT);
+  return fail(attempt, protocolViolation(message), RESET);
 }
 
 function advanceProposal(attempt: Attempt, frame: Frame): readonly AttemptAction[] {
   const { completionId, result } = decodeRunProposal(frame.body);
   attempt.unfinishedSteps?.delete(completionId);
-  const ackOnly = attempt.facts.version >= 7 && (frame.flags & REQUIRES_ACK) !== 0;
+  const ackOnly = attempt.context.version >= 7 && (frame.flags & REQUIRES_ACK) !== 0;
   return store(attempt, { kind: "run-completion", completionId, result, ackOnly });
 }
 
@@ -108,14 +113,14 @@ function advanceEntry(attempt: Attempt, frame: Frame): readonly AttemptAction[] 
   if (type >= CUSTOM_START || isNotificationType(type) || type === COMMAND_TYPES.input) {
     return unexpected(attempt, type);
   }
-  const reason = findFailedPrecondition(type, attempt.facts.target);
+  const reason = findFailedPrecondition(type, attempt.context.target);
   if (reason !== undefined) {
     return refuse(attempt, frame, { kind: "precondition", documentedCode: "RT0017", reason });
   }
   const command = decodeEntry(type, body);
   if (command === undefined) return unexpected(attempt, type);
   if ("reason" in command) return refuse(attempt, frame, command);
-  const resolved = attempt.facts.resolveCommand(command, attempt.facts);
+  const resolved = attempt.context.resolveCommand(command, attempt.context);
   if (resolved.ok === undefined) return [{ kind: "look-up", frame, late: resolved }];
   return advanceCommand(attempt, frame, resolved);
 }
@@ -143,7 +148,7 @@ export function advanceCommand(
   });
 }
 
-function withUsed(command: JournalCommand, { facts: { used } }: Attempt): JournalCommand {
+function withUsed(command: JournalCommand, { context: { used } }: Attempt): JournalCommand {
   if (used === undefined || command.kind !== "output") return command;
   const { result } = command;
   return result.kind === "success" ? { ...command, used: used(result.value) } : command;
@@ -163,7 +168,7 @@ function store(attempt: Attempt, event: AttemptEvent): readonly AttemptAction[] 
   attempt.hasProgress = true;
   if (attempt.isPinned) return [{ kind: "report", event }];
   attempt.isPinned = true;
-  const { deploymentId, version } = attempt.facts;
+  const { deploymentId, version } = attempt.context;
   const pin: AttemptEvent = { kind: "pin", deploymentId, protocolVersion: version };
   return [
     { kind: "report", event: pin },
@@ -178,14 +183,14 @@ function refuse(attempt: Attempt, frame: Frame, refusal: CommandRefusal): readon
     body: frame.body,
   };
   const name = commandTypeName(frame.type) ?? "Unknown";
-  const place = `Command: ${name} (command index ${related.index})`;
+  const location = `Command: ${name} (command index ${related.index})`;
   const cause =
     refusal.kind === "precondition"
       ? causeOfCommand(
           refusal.documentedCode,
-          `cannot process command ${place} because of a failed precondition: ${refusal.reason}`,
+          `cannot process command ${location} because of a failed precondition: ${refusal.reason}`,
           related,
         )
-      : causeOfCommand("RT0012", `cannot decode entry: ${place}: ${refusal.reason}`, related);
-  return fail(attempt, cause, CUT);
+      : causeOfCommand("RT0012", `cannot decode entry: ${location}: ${refusal.reason}`, related);
+  return fail(attempt, cause, RESET);
 }

@@ -13,7 +13,7 @@ import {
   type ErrorMessage,
 } from "#core/service-protocol/index";
 import type { Attempt, AttemptAction } from "./attempt.ts";
-import { causeOf, causeOfCommand, causeOfFailure, violation } from "./failure-cause.ts";
+import { causeOf, causeOfCommand, causeOfFailure, protocolViolation } from "./failure-cause.ts";
 import { awaitedOfOthers, findAwaitedStep } from "./own-steps.ts";
 import { fail, finish } from "./transitions.ts";
 
@@ -28,13 +28,13 @@ const PROTOCOL_VIOLATION = 571;
 
 /** Suspends, or fails if there is nothing to wait for, or pauses if the tree is too deep. */
 export function advanceSuspension(attempt: Attempt, body: Uint8Array): readonly AttemptAction[] {
-  const { version, futureDepthMax } = attempt.facts;
+  const { version, futureDepthMax } = attempt.context;
   const suspension = decodeSuspension(version, body, futureDepthMax);
   switch (suspension.kind) {
     case "future":
       return suspend(attempt, suspension.future);
     case "empty":
-      return fail(attempt, violation(suspension.reason));
+      return fail(attempt, protocolViolation(suspension.reason));
     case "too-deep": {
       const message = `maximum awaited future depth limit of ${futureDepthMax} has been reached.`;
       return finish(attempt, { kind: "paused", cause: causeOf("RT0025", message) });
@@ -44,7 +44,7 @@ export function advanceSuspension(attempt: Attempt, body: Uint8Array): readonly 
 
 /** Suspends on the awaited future, without the steps that only the handler itself can complete. */
 function suspend(attempt: Attempt, awaited: Future): readonly AttemptAction[] {
-  const recordEvent = attempt.facts.version >= TREE_VERSION_MIN;
+  const recordEvent = attempt.context.version >= TREE_VERSION_MIN;
   const { unfinishedSteps: steps } = attempt;
   const step = steps === undefined ? undefined : findAwaitedStep(awaited, steps);
   if (steps === undefined || step === undefined) {
@@ -61,7 +61,7 @@ function suspend(attempt: Attempt, awaited: Future): readonly AttemptAction[] {
 /** Ends the invocation; its result is the last Output of the journal. */
 export function advanceEnd(attempt: Attempt): readonly AttemptAction[] {
   if (!attempt.hasOutput) {
-    return fail(attempt, violation("received End, but the journal holds no Output"));
+    return fail(attempt, protocolViolation("received End, but the journal holds no Output"));
   }
   return finish(attempt, { kind: "ended" });
 }

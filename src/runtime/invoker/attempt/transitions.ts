@@ -2,12 +2,12 @@ import type { AttemptFailure } from "#core/model/index";
 import type { Attempt, AttemptAction, AttemptOutcome } from "./attempt.ts";
 
 /** The empty list of actions. It is shared, since most events of a busy stream cause no action. */
-export const NOTHING: readonly AttemptAction[] = [];
+export const NO_ACTIONS: readonly AttemptAction[] = [];
 const HALF_CLOSE: AttemptAction = { kind: "half-close" };
 
 /** Ends the request side of the stream, which asks the handler to suspend. */
 export function halfClose(attempt: Attempt): readonly AttemptAction[] {
-  if (attempt.phase !== "live") return NOTHING;
+  if (attempt.phase !== "live") return NO_ACTIONS;
   attempt.phase = "half-closed";
   return [HALF_CLOSE];
 }

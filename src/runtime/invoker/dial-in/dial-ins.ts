@@ -4,7 +4,7 @@
  */
 
 import { systemScheduler } from "#async/timers";
-import { RepeatingTransport } from "../transport/repeating-transport.ts";
+import { ResendingTransport } from "../transport/repeating-transport.ts";
 import {
   type OpenRequest,
   type RequestStream,
@@ -16,8 +16,8 @@ import {
 import { DialInExchange } from "./exchange.ts";
 import { partMessage, REQUEST_BYTES_MAX } from "./part.ts";
 import { ResponsePieces } from "./pieces.ts";
-import { TakerLine } from "./taker-line.ts";
-import { isBeat, WaitingAnswers } from "./waiting-answers.ts";
+import { RequestDispatcher } from "./taker-line.ts";
+import { isHeartbeat, ResponsePartReader } from "./waiting-answers.ts";
 
 /** Time that a request waits for handlers, since they may be about to reconnect. */
 const WAIT_MS = 5_000;
@@ -31,7 +31,7 @@ const WAITING_MAX = 10_000;
 const PROXY_BYTES_MIN = 1.1 * REQUEST_BYTES_MAX;
 
 /** Identifies a stream that a handler process has opened to this node. */
-export interface DialInFacts {
+export interface DialInIdentity {
   /** The name under which the deployment is registered. */
   readonly name: string;
   /** Distinguishes the processes of one deployment name. Handlers may leave it empty. */
@@ -41,7 +41,7 @@ export interface DialInFacts {
 }
 
 /** Identifies the piece of a response that a separate request carries. */
-export interface PieceFacts {
+export interface ResponsePieceId {
   /** Name of the stream to whose response the piece belongs. */
   readonly stream: string;
   readonly number: number;
@@ -52,7 +52,7 @@ export interface PieceFacts {
  * streams that those handlers have opened.
  */
 export class DialIns {
-  readonly #lines = new Map<string, TakerLine>();
+  readonly #dispatchers = new Map<string, RequestDispatcher>();
   /** Pending response pieces, by stream name. */
   readonly #pieces = new Map<string, ResponsePieces>();
   #isRetired = false;
@@ -63,7 +63,7 @@ export class DialIns {
    */
   retire(): void {
     this.#isRetired = true;
-    for (const line of this.#lines.values()) line.dismiss();
+    for (const dispatcher of this.#dispatchers.values()) dispatcher.dismiss();
   }
 
   /**
@@ -73,14 +73,14 @@ export class DialIns {
    * @returns parts of the request
    */
   async *carry(
-    { name, process, stream }: DialInFacts,
+    { name, process, stream }: DialInIdentity,
     answers: AsyncIterator<Uint8Array>,
     signal: AbortSignal,
   ): AsyncGenerator<Uint8Array> {
     if (this.#isRetired) return;
-    const line = this.#lineOf(name);
-    const taken = line.take(process, signal);
-    const waiting = new WaitingAnswers(answers);
+    const dispatcher = this.#dispatcherOf(name);
+    const taken = dispatcher.take(process, signal);
+    const waiting = new ResponsePartReader(answers);
     yield* waiting.echoBeatsUntil(taken);
     const exchange = await taken;
     if (exchange === undefined) return;
@@ -93,7 +93,7 @@ export class DialIns {
     } finally {
       if (stream !== undefined) this.#pieces.delete(stream);
       pieces.close();
-      line.release(process);
+      dispatcher.release(process);
     }
   }
 
@@ -102,7 +102,7 @@ export class DialIns {
    * @returns an empty part if the stream is on this node; nothing if it has ended or is on another
    */
   async *takePiece(
-    { stream, number }: PieceFacts,
+    { stream, number }: ResponsePieceId,
     parts: AsyncIterator<Uint8Array>,
   ): AsyncGenerator<Uint8Array> {
     const pieces = this.#pieces.get(stream);
@@ -114,15 +114,15 @@ export class DialIns {
 
   /** Returns a transport to the handlers that dial in under a name. */
   transportTo(name: string): Transport {
-    const { requests } = this.#lineOf(name);
+    const { requests } = this.#dispatcherOf(name);
     const offer = (exchange: DialInExchange): void => this.#offer(name, exchange);
-    return new RepeatingTransport(new DialInTransport(offer, requests));
+    return new ResendingTransport(new DialInTransport(offer, requests));
   }
 
   #offer(name: string, exchange: DialInExchange): void {
-    const line = this.#lineOf(name);
-    if (line.give(exchange)) return;
-    const { requests } = line;
+    const dispatcher = this.#dispatcherOf(name);
+    if (dispatcher.give(exchange)) return;
+    const { requests } = dispatcher;
     if (requests.size >= WAITING_MAX) {
       exchange.fail(new TransportError("QUEUE_FULL", `Too many requests wait for '${name}'`));
       return;
@@ -136,11 +136,11 @@ export class DialIns {
    * `streamsQueued`, and frees a stream.
    */
   #limitWait(name: string, exchange: DialInExchange): void {
-    const line = this.#lineOf(name);
+    const dispatcher = this.#dispatcherOf(name);
     systemScheduler.after(WAIT_MS, () => {
-      if (!line.requests.has(exchange)) return;
-      if (line.isBusy && !exchange.isOver) return this.#limitWait(name, exchange);
-      line.requests.delete(exchange);
+      if (!dispatcher.requests.has(exchange)) return;
+      if (dispatcher.isBusy && !exchange.isOver) return this.#limitWait(name, exchange);
+      dispatcher.requests.delete(exchange);
       const text = `No handlers have dialled in as '${name}' to this node`;
       exchange.fail(new TransportError("CONNECT_FAILED", text, { retrySafe: true }));
     });
@@ -150,18 +150,18 @@ export class DialIns {
    * Entries are never removed, since names come only from registered deployments and from handlers
    * that have the secret.
    */
-  #lineOf(name: string): TakerLine {
-    const known = this.#lines.get(name);
+  #dispatcherOf(name: string): RequestDispatcher {
+    const known = this.#dispatchers.get(name);
     if (known !== undefined) return known;
-    const fresh = new TakerLine();
-    this.#lines.set(name, fresh);
+    const fresh = new RequestDispatcher();
+    this.#dispatchers.set(name, fresh);
     return fresh;
   }
 }
 
 async function* carryOver(
   exchange: DialInExchange,
-  { answers, pieces }: { readonly answers: WaitingAnswers; readonly pieces: ResponsePieces },
+  { answers, pieces }: { readonly answers: ResponsePartReader; readonly pieces: ResponsePieces },
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   const lose = (): void => {
@@ -182,12 +182,12 @@ function describeLoss(receivedBytes: number): string {
 }
 
 async function takeAnswers(
-  answers: WaitingAnswers,
+  answers: ResponsePartReader,
   exchange: DialInExchange,
   pieces: ResponsePieces,
 ): Promise<void> {
   for (let next = await answers.next(); next.done !== true; next = await answers.next()) {
-    if (isBeat(next.value)) {
+    if (isHeartbeat(next.value)) {
       exchange.echoBeat();
       continue;
     }

@@ -6,7 +6,13 @@ import {
   TransportError,
 } from "../transport/transport.ts";
 import { WRITE_HIGH_WATER_BYTES } from "../transport/transport-options.ts";
-import { fromHeaders, type Part, RECEIPT_HEADER, RECEIVED, toHeaders } from "./part.ts";
+import {
+  type DialInPart,
+  fromHeaders,
+  RECEIPT_HEADER,
+  RECEIVED_STATUS,
+  toHeaders,
+} from "./part.ts";
 
 /**
  * One request and its response. It waits for a stream from the handlers, and is then sent over it.
@@ -15,7 +21,7 @@ export class DialInExchange implements RequestStream {
   readonly #handlers: StreamHandlers;
   readonly #onOver: () => void;
   readonly #onReceived: OpenRequest["onReceived"];
-  readonly #waiting: Part[];
+  readonly #waiting: DialInPart[];
   #waitingBytes = 0;
   #needsDrain = false;
   #isPaused = false;
@@ -76,7 +82,7 @@ export class DialInExchange implements RequestStream {
   // --- for the stream ---------------------------------------------------------------------------
 
   /** Yields the parts to send to the handlers, until the exchange ends. */
-  async *outgoing(): AsyncGenerator<Part> {
+  async *outgoing(): AsyncGenerator<DialInPart> {
     while (!this.#isOver) {
       const part = this.#waiting.shift();
       if (part !== undefined) {
@@ -92,13 +98,13 @@ export class DialInExchange implements RequestStream {
   }
 
   /** Delivers a part of the response. Resolves when the reader is ready for the next part. */
-  async receive({ head, data, isEnd }: Part): Promise<void> {
+  async receive({ head, data, isEnd }: DialInPart): Promise<void> {
     while (this.#isPaused && !this.#isOver) {
       await new Promise<void>((resolve) => {
         this.#wakeReader = resolve;
       });
     }
-    if (head?.status === RECEIVED) {
+    if (head?.status === RECEIVED_STATUS) {
       this.#onReceived?.();
     } else if (head !== undefined && !this.#isOver) {
       this.#hasBegun = true;
@@ -127,7 +133,7 @@ export class DialInExchange implements RequestStream {
     this.#handlers.onError(error);
   }
 
-  #send(part: Part): void {
+  #send(part: DialInPart): void {
     this.#waiting.push(part);
     this.#wakeSender?.();
   }

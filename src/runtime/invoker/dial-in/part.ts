@@ -9,7 +9,7 @@ interface Header {
 }
 
 /** The head of a request or response. */
-export interface PartHead {
+export interface DialInHead {
   readonly method?: string;
   readonly path?: string;
   readonly status?: number;
@@ -23,29 +23,29 @@ export interface PartHead {
 export const REQUEST_BYTES_MAX = 768 * 1024;
 
 /**
- * With this header, a node requests a head with the status `RECEIVED` as soon as the handlers have
+ * With this header, a node requests a head with the status `RECEIVED_STATUS` as soon as the handlers have
  * the request, before the head of their response. Earlier versions neither send nor honour it.
  */
 export const RECEIPT_HEADER = "stet-wants-receipt";
-export const RECEIVED = 100;
+export const RECEIVED_STATUS = 100;
 
 /** A message of either direction: the head comes first, then bytes, then the end. */
-export interface Part {
-  readonly head?: PartHead;
+export interface DialInPart {
+  readonly head?: DialInHead;
   readonly data?: Uint8Array;
   readonly isEnd?: boolean;
   /** Number of the separate request that carries the next piece of the body. */
   readonly piece?: number;
 }
 
-export const partMessage = messageOf<Part>("stet.deployment.v1.Part");
+export const partMessage = messageOf<DialInPart>("stet.deployment.v1.Part");
 
-/** Converts name-value pairs to the headers of a `PartHead`. */
+/** Converts name-value pairs to the headers of a `DialInHead`. */
 export function toHeaders(pairs: Iterable<readonly [string, string]>): Header[] {
   return Array.from(pairs, ([name, value]) => ({ name, value }));
 }
 
-/** Converts the headers of a `PartHead` to name-value pairs. */
-export function fromHeaders({ headers = [] }: PartHead): [string, string][] {
+/** Converts the headers of a `DialInHead` to name-value pairs. */
+export function fromHeaders({ headers = [] }: DialInHead): [string, string][] {
   return headers.map(({ name, value }) => [name, value]);
 }

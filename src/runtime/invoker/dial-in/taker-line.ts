@@ -1,11 +1,11 @@
 /** Distributes requests among the processes that have dialled in under one deployment name. */
 import type { DialInExchange } from "./exchange.ts";
 
-type Taker = (exchange: DialInExchange | undefined) => void;
+type IdleStream = (exchange: DialInExchange | undefined) => void;
 
 /** A process that has dialled in, with all its streams. */
-interface Place {
-  readonly takers: Set<Taker>;
+interface HandlerProcess {
+  readonly idleStreams: Set<IdleStream>;
   /** Number of requests that the process is serving. */
   takenCount: number;
   /** Sequence number of the last request given to the process, or 0 if it has had none. */
@@ -13,14 +13,14 @@ interface Place {
 }
 
 /** Matches requests with idle streams. Requests and streams never both wait at the same time. */
-export class TakerLine {
+export class RequestDispatcher {
   readonly requests = new Set<DialInExchange>();
-  readonly #places = new Map<string, Place>();
+  readonly #processes = new Map<string, HandlerProcess>();
   #turn = 0;
 
   /** True while any of the processes has a request. */
   get isBusy(): boolean {
-    return [...this.#places.values()].some(({ takenCount }) => takenCount > 0);
+    return [...this.#processes.values()].some(({ takenCount }) => takenCount > 0);
   }
 
   /**
@@ -29,33 +29,37 @@ export class TakerLine {
    */
   take(process: string, signal: AbortSignal): Promise<DialInExchange | undefined> {
     if (signal.aborted) return Promise.resolve(undefined);
-    const place = this.#places.get(process) ?? { takers: new Set(), takenCount: 0, lastTurn: 0 };
-    this.#places.set(process, place);
+    const state = this.#processes.get(process) ?? {
+      idleStreams: new Set(),
+      takenCount: 0,
+      lastTurn: 0,
+    };
+    this.#processes.set(process, state);
     for (const exchange of this.requests) {
       this.requests.delete(exchange);
-      this.#note(place);
+      this.#note(state);
       return Promise.resolve(exchange);
     }
     return new Promise((resolve) => {
-      const take: Taker = (exchange) => {
+      const take: IdleStream = (exchange) => {
         signal.removeEventListener("abort", giveUp);
         resolve(exchange);
       };
       const giveUp = (): void => {
-        place.takers.delete(take);
+        state.idleStreams.delete(take);
         this.#forgetIdle(process);
         resolve(undefined);
       };
-      place.takers.add(take);
+      state.idleStreams.add(take);
       signal.addEventListener("abort", giveUp, { once: true });
     });
   }
 
   /** Records that a process has finished a request that it got from `take`. */
   release(process: string): void {
-    const place = this.#places.get(process);
-    if (place === undefined) return;
-    place.takenCount -= 1;
+    const state = this.#processes.get(process);
+    if (state === undefined) return;
+    state.takenCount -= 1;
     this.#forgetIdle(process);
   }
 
@@ -65,15 +69,15 @@ export class TakerLine {
    * @returns false if no process has an idle stream
    */
   give(exchange: DialInExchange): boolean {
-    let chosen: Place | undefined;
-    for (const place of this.#places.values()) {
-      if (place.takers.size > 0 && (chosen === undefined || isBefore(place, chosen)))
-        chosen = place;
+    let chosen: HandlerProcess | undefined;
+    for (const state of this.#processes.values()) {
+      if (state.idleStreams.size > 0 && (chosen === undefined || isBefore(state, chosen)))
+        chosen = state;
     }
     if (chosen === undefined) return false;
-    const [take] = chosen.takers;
+    const [take] = chosen.idleStreams;
     if (take === undefined) return false;
-    chosen.takers.delete(take);
+    chosen.idleStreams.delete(take);
     this.#note(chosen);
     take(exchange);
     return true;
@@ -81,26 +85,26 @@ export class TakerLine {
 
   /** Ends the wait of all idle streams, without a request. */
   dismiss(): void {
-    for (const [process, { takers }] of this.#places) {
-      for (const take of takers) take(undefined);
-      takers.clear();
+    for (const [process, { idleStreams }] of this.#processes) {
+      for (const take of idleStreams) take(undefined);
+      idleStreams.clear();
       this.#forgetIdle(process);
     }
   }
 
-  #note(place: Place): void {
-    place.takenCount += 1;
+  #note(state: HandlerProcess): void {
+    state.takenCount += 1;
     this.#turn += 1;
-    place.lastTurn = this.#turn;
+    state.lastTurn = this.#turn;
   }
 
   #forgetIdle(process: string): void {
-    const place = this.#places.get(process);
-    if (place?.takers.size === 0 && place.takenCount === 0) this.#places.delete(process);
+    const state = this.#processes.get(process);
+    if (state?.idleStreams.size === 0 && state.takenCount === 0) this.#processes.delete(process);
   }
 }
 
-function isBefore(left: Place, right: Place): boolean {
+function isBefore(left: HandlerProcess, right: HandlerProcess): boolean {
   if (left.takenCount !== right.takenCount) return left.takenCount < right.takenCount;
   return left.lastTurn < right.lastTurn;
 }

@@ -4,16 +4,16 @@
  * An empty part is a heartbeat. Proxies close idle streams, usually after a minute, so handlers
  * send heartbeats periodically, and the node echoes each.
  */
-const BEAT = new Uint8Array(0);
+const HEARTBEAT = new Uint8Array(0);
 
-export function isBeat(part: Uint8Array): boolean {
+export function isHeartbeat(part: Uint8Array): boolean {
   return part.length === 0;
 }
 
 /**
  * Echoes heartbeats while the stream is idle, and keeps any other part for the response's reader.
  */
-export class WaitingAnswers {
+export class ResponsePartReader {
   readonly #answers: AsyncIterator<Uint8Array>;
   /** Total bytes that `next` has returned. */
   receivedBytes = 0;
@@ -28,7 +28,7 @@ export class WaitingAnswers {
     const isOver = taken.then(() => false);
     while (await Promise.race([isOver, this.#isBeatNext()])) {
       this.#next = undefined;
-      yield BEAT;
+      yield HEARTBEAT;
     }
   }
 
@@ -43,6 +43,6 @@ export class WaitingAnswers {
   async #isBeatNext(): Promise<boolean> {
     this.#next ??= this.#answers.next();
     const next = await this.#next.catch(() => undefined);
-    return next !== undefined && next.done !== true && isBeat(next.value);
+    return next !== undefined && next.done !== true && isHeartbeat(next.value);
   }
 }

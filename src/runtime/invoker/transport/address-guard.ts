@@ -13,7 +13,7 @@ import type { TransportOptions } from "./transport-options.ts";
  * Returns an error if the target's address is forbidden. Checks only IP addresses and proxied
  * targets, since other names are checked when they are resolved.
  */
-export function refusalOf(
+export function addressRefusalOf(
   target: DeploymentTarget,
   { addresses, proxies }: Pick<TransportOptions, "addresses" | "proxies">,
 ): TransportError | undefined {

@@ -2,14 +2,14 @@
  * Chooses the transport for a deployment with a host name. Only this file imports all transports.
  */
 
-import { refusalOf, refusingTransport } from "./address-guard.ts";
+import { addressRefusalOf, refusingTransport } from "./address-guard.ts";
 import { AlpnTransport } from "./alpn-transport.ts";
-import { type DeploymentTarget, targetOf } from "./deployment-target.ts";
+import { type DeploymentTarget, deploymentTargetOf } from "./deployment-target.ts";
 import { GrpcTransport } from "./grpc/grpc-transport.ts";
 import { Http1Transport } from "./http1-transport.ts";
 import { NodeHttp2Transport } from "./node-http2-transport.ts";
 import { OwnHttp2Transport } from "./own-http2/pool.ts";
-import { RepeatingTransport } from "./repeating-transport.ts";
+import { ResendingTransport } from "./repeating-transport.ts";
 import type { DeploymentAddress, Transport } from "./transport.ts";
 import { TRANSPORT_DEFAULTS, type TransportOptions } from "./transport-options.ts";
 
@@ -27,12 +27,12 @@ export function createTransport(
   overrides: Partial<TransportOptions> = {},
 ): Transport {
   const options: TransportOptions = { ...TRANSPORT_DEFAULTS, ...overrides };
-  const target = targetOf(address.uri);
-  const refusal = refusalOf(target, options);
+  const target = deploymentTargetOf(address.uri);
+  const refusal = addressRefusalOf(target, options);
   if (refusal !== undefined) return refusingTransport(refusal);
   const hasTls = target.secure || options.proxies.proxyFor(target)?.protocol === "https:";
   if (hasTls) options.trustSystem();
-  return new RepeatingTransport(createForProtocol(address, target, options));
+  return new ResendingTransport(createForProtocol(address, target, options));
 }
 
 function createForProtocol(

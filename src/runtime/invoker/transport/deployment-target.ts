@@ -7,7 +7,7 @@ import { TransportError } from "./transport.ts";
 export type DeploymentTarget = UrlAddress;
 
 /** @throws TransportError INVALID_REQUEST if the address names no host */
-export function targetOf(uri: string): DeploymentTarget {
+export function deploymentTargetOf(uri: string): DeploymentTarget {
   const address = parseDeploymentAddress(uri);
   if (address === undefined || address.scheme === "lambda") throw unusable(uri);
   return address;

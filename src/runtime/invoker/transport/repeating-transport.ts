@@ -39,9 +39,9 @@ const REFUSALS: ReadonlySet<TransportErrorCode> = new Set([
   "STREAM_REFUSED",
 ]);
 
-export class RepeatingTransport implements Transport {
+export class ResendingTransport implements Transport {
   readonly #inner: Transport;
-  readonly #pausing = new Set<RepeatableStream>();
+  readonly #pausing = new Set<ResendableStream>();
   #keptBytes = 0;
 
   constructor(inner: Transport) {
@@ -49,7 +49,7 @@ export class RepeatingTransport implements Transport {
   }
 
   open(request: OpenRequest, handlers: StreamHandlers): RequestStream {
-    return new RepeatableStream(this, request, handlers);
+    return new ResendableStream(this, request, handlers);
   }
 
   async close(): Promise<void> {
@@ -81,15 +81,15 @@ export class RepeatingTransport implements Transport {
     this.#keptBytes -= bytes;
   }
 
-  notePause(stream: RepeatableStream, isPausing: boolean): void {
+  notePause(stream: ResendableStream, isPausing: boolean): void {
     if (isPausing) this.#pausing.add(stream);
     else this.#pausing.delete(stream);
   }
 }
 
 /** One request, over as many streams as it takes until one is accepted. */
-class RepeatableStream implements RequestStream, StreamHandlers {
-  readonly #owner: RepeatingTransport;
+class ResendableStream implements RequestStream, StreamHandlers {
+  readonly #owner: ResendingTransport;
   readonly #request: OpenRequest;
   readonly #handlers: StreamHandlers;
   /** The stream in use; undefined during a pause. */
@@ -103,7 +103,7 @@ class RepeatableStream implements RequestStream, StreamHandlers {
   #isEnded = false;
   #isReadingPaused = false;
 
-  constructor(owner: RepeatingTransport, request: OpenRequest, handlers: StreamHandlers) {
+  constructor(owner: ResendingTransport, request: OpenRequest, handlers: StreamHandlers) {
     this.#owner = owner;
     this.#request = request;
     this.#handlers = handlers;

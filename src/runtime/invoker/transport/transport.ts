@@ -89,7 +89,7 @@ export const REFUSAL_STATUSES: ReadonlySet<number> = new Set([401, 403, 404, 405
  * True if the handler may keep running after its stream has failed, because the connection broke or
  * this side gave up. A peer that closes the connection or the stream has ended the handler.
  */
-export function mayOutlive({ code, cause }: TransportError): boolean {
+export function mayOutliveStream({ code, cause }: TransportError): boolean {
   if (code === "CONNECTION_LOST") return cause !== undefined;
   return (
     code === "KEEP_ALIVE_TIMEOUT" ||

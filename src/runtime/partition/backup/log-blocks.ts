@@ -2,7 +2,7 @@
 import { ByteReader, WireFormatError } from "#base/byte-reader";
 import type { ByteWriter } from "#base/byte-writer";
 import type { CommittedEntry } from "#cluster";
-import { BLOCKS, type Block } from "#runtime/partition-store/index";
+import { IMAGE_BLOCK_KINDS, type ImageBlock } from "#runtime/partition-store/index";
 
 export function writeEntries(writer: ByteWriter, entries: readonly CommittedEntry[]): void {
   for (const { index, term, data } of entries) {
@@ -17,8 +17,9 @@ export function writeEntries(writer: ByteWriter, entries: readonly CommittedEntr
  *
  * @throws WireFormatError
  */
-export function readEntries({ kind, body }: Block): CommittedEntry[] {
-  if (kind !== BLOCKS.records) throw new WireFormatError("A block of records is of another kind");
+export function readEntries({ kind, body }: ImageBlock): CommittedEntry[] {
+  if (kind !== IMAGE_BLOCK_KINDS.records)
+    throw new WireFormatError("A block of records is of another kind");
   const reader = new ByteReader(body);
   const entries: CommittedEntry[] = [];
   while (reader.position < body.length) {

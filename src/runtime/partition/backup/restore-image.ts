@@ -6,10 +6,10 @@ import { decodeRecord } from "#core/records/command-codec";
 import { NEWEST_FORMAT } from "#core/records/formats";
 import { apply, type LogRecord, type RecordPosition } from "#core/state-machine/index";
 import {
-  BLOCKS,
-  type Block,
   blockOf,
-  cacheRooms,
+  createCacheBudgets,
+  IMAGE_BLOCK_KINDS,
+  type ImageBlock,
   PartitionStore,
   type PartitionStoreOptions,
   readBlocks,
@@ -31,7 +31,7 @@ const FLUSH_BYTES = 2 * 1024 * 1024;
 export function baseBlock(index: number): Uint8Array {
   const writer = new ByteWriter();
   writer.writeVarint(index);
-  return blockOf(BLOCKS.base, writer.finish());
+  return blockOf(IMAGE_BLOCK_KINDS.base, writer.finish());
 }
 
 /**
@@ -48,13 +48,13 @@ export async function restoreImage(
   const { engine, partitionId } = target;
   const blocks = readBlocks(chunks);
   try {
-    const first: Block | undefined = (await blocks.next()).value;
-    const hasRecords = first?.kind === BLOCKS.base;
+    const first: ImageBlock | undefined = (await blocks.next()).value;
+    const hasRecords = first?.kind === IMAGE_BLOCK_KINDS.base;
     const image = async function* () {
       if (first !== undefined && !hasRecords) yield first;
       for (let next = await blocks.next(); !next.done; next = await blocks.next()) {
         yield next.value;
-        if (hasRecords && next.value.kind === BLOCKS.end) return;
+        if (hasRecords && next.value.kind === IMAGE_BLOCK_KINDS.end) return;
       }
     };
     const imageIndex = hasRecords ? new ByteReader(first.body).readVarint() : index;
@@ -65,8 +65,12 @@ export async function restoreImage(
   }
 }
 
-async function replay(target: Target, blocks: AsyncIterable<Block>, upTo: number): Promise<void> {
-  const options = { ...target, rooms: cacheRooms(), format: () => NEWEST_FORMAT };
+async function replay(
+  target: Target,
+  blocks: AsyncIterable<ImageBlock>,
+  upTo: number,
+): Promise<void> {
+  const options = { ...target, budgets: createCacheBudgets(), format: () => NEWEST_FORMAT };
   const store = await PartitionStore.open(options);
   const flusher = new StoreFlusher(target.engine);
   flusher.add(store);

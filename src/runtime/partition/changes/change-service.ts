@@ -12,7 +12,11 @@ import {
 import type { NodeCalls } from "#cluster";
 import type { InvocationId } from "#core/model/index";
 import { invocationIdCodec } from "#core/records/model-codec";
-import type { ChangeReader, Changes, InvocationNotifier } from "./invocation-notifier.ts";
+import type {
+  ChangedInvocations,
+  ChangeReader,
+  InvocationNotifier,
+} from "./invocation-notifier.ts";
 
 export const CHANGES_SERVICE = "partition.changes";
 
@@ -48,7 +52,7 @@ interface Session {
   readonly name: string;
   readonly reader: ChangeReader;
   /** Pending read of the changes since the previous poll. */
-  news: Promise<Changes | undefined> | undefined;
+  pendingChanges: Promise<ChangedInvocations | undefined> | undefined;
   unusedTimer: NodeJS.Timeout | undefined;
 }
 
@@ -77,9 +81,9 @@ export class ChangeService {
     const session = this.#sessions.get(node);
     if (session === undefined || session.name !== name) return this.#begin(node);
     clearTimeout(session.unusedTimer);
-    session.news ??= session.reader.next();
-    const { ids, isPartial } = (await session.news) ?? { ids: [], isPartial: true };
-    session.news = undefined;
+    session.pendingChanges ??= session.reader.next();
+    const { ids, isPartial } = (await session.pendingChanges) ?? { ids: [], isPartial: true };
+    session.pendingChanges = undefined;
     session.unusedTimer = setTimeout(() => this.#end(node, session), UNUSED_MS).unref();
     const isLong = isPartial || ids.length > IDS_MAX;
     return { session: name, ids: isLong ? [] : ids, isPartial: isLong };
@@ -92,7 +96,7 @@ export class ChangeService {
     const session: Session = {
       name,
       reader: this.#feed.subscribeToLed(),
-      news: undefined,
+      pendingChanges: undefined,
       unusedTimer: setTimeout(() => this.#end(node, session), UNUSED_MS).unref(),
     };
     this.#sessions.set(node, session);

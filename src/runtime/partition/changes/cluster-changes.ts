@@ -27,7 +27,7 @@ const RETRY_MS = 1_000;
  * Readers are notified after this many failed polls in a row. After a single failure, the next
  * reply already says that anything may have changed.
  */
-const FAILURES_TOLD = 2;
+const FAILURES_UNTIL_NOTIFY = 2;
 /** Interval between checks for nodes that have joined or left. */
 const NODES_MS = 2_000;
 
@@ -48,8 +48,8 @@ export class ClusterChanges implements Pick<InvocationChanges, "subscribe"> {
     const reader = this.#feed.subscribe();
     if (this.#listening === undefined) this.#begin();
     return {
-      get hasNews() {
-        return reader.hasNews;
+      get hasChanges() {
+        return reader.hasChanges;
       },
       next: () => reader.next(),
       close: () => {
@@ -98,8 +98,8 @@ export class ClusterChanges implements Pick<InvocationChanges, "subscribe"> {
     for (;;) {
       const changes = await reader.next();
       if (changes === undefined) return;
-      if (changes.isPartial) this.#feed.tellUnknown();
-      else this.#feed.tell(changes.ids, true);
+      if (changes.isPartial) this.#feed.notifyAllChanged();
+      else this.#feed.notify(changes.ids, true);
     }
   }
 
@@ -114,8 +114,8 @@ export class ClusterChanges implements Pick<InvocationChanges, "subscribe"> {
         });
         const { session: next, ids, isPartial } = decode(changesReplyCodec, answer);
         [session, failures] = [next, 0];
-        if (isPartial) this.#feed.tellUnknown();
-        else this.#feed.tell(ids, true);
+        if (isPartial) this.#feed.notifyAllChanged();
+        else this.#feed.notify(ids, true);
       } catch (error) {
         // Readers learn of missed changes when the node responds again, or from the next leader.
         session = "";
@@ -123,7 +123,7 @@ export class ClusterChanges implements Pick<InvocationChanges, "subscribe"> {
         const isEarlier = error instanceof ClusterError && error.code === "SERVICE_UNKNOWN";
         // If a node stays unreachable, readers reread once and so find out that their data may be
         // stale.
-        if (isEarlier || ++failures === FAILURES_TOLD) this.#feed.tellUnknown();
+        if (isEarlier || ++failures === FAILURES_UNTIL_NOTIFY) this.#feed.notifyAllChanged();
       }
       await sleep(scheduler, pauseMs, signal);
     }

@@ -1,7 +1,7 @@
 import type { InvocationId } from "#core/model/index";
 
 /** The invocations that have changed since a reader's last read. */
-export interface Changes {
+export interface ChangedInvocations {
   /** Changed invocations, without duplicates and in no particular order. */
   readonly ids: readonly InvocationId[];
   /** True if the list is incomplete. The reader must then reread everything that it needs. */
@@ -14,9 +14,9 @@ export interface ChangeReader {
    * Returns the changes since the last call, waiting until there is one. Returns undefined once the
    * reader is closed. Only one call may be pending at a time.
    */
-  next(): Promise<Changes | undefined>;
+  next(): Promise<ChangedInvocations | undefined>;
   /** True if `next` would return changes without waiting. */
-  readonly hasNews: boolean;
+  readonly hasChanges: boolean;
   /** Ends the subscription. Must be called when the reader is no longer used. */
   close(): void;
 }
@@ -74,7 +74,7 @@ export class InvocationNotifier implements InvocationChanges {
    * Notifies readers that these invocations have changed. Readers from `subscribeToLed` are
    * notified only if `isLed` is true.
    */
-  tell(ids: Iterable<InvocationId>, isLed: boolean): void {
+  notify(ids: Iterable<InvocationId>, isLed: boolean): void {
     for (const id of ids) {
       for (const reader of this.#readersOfAll) reader.add(id);
       if (isLed) for (const reader of this.#readersOfLed) reader.add(id);
@@ -86,7 +86,7 @@ export class InvocationNotifier implements InvocationChanges {
    * Notifies readers that any invocation may have changed, for example after a leader change or
    * after a snapshot replaced the tables.
    */
-  tellUnknown(): void {
+  notifyAllChanged(): void {
     for (const reader of this.#readersOfAll) reader.addUnknown();
     for (const reader of this.#readersOfLed) reader.addUnknown();
     for (const [id, readers] of this.#readersOfOne) for (const reader of readers) reader.add(id);
@@ -118,12 +118,12 @@ class Reader implements ChangeReader {
     this.#wake?.();
   }
 
-  get hasNews(): boolean {
+  get hasChanges(): boolean {
     return this.#ids.size > 0 || this.#isPartial;
   }
 
-  async next(): Promise<Changes | undefined> {
-    while (!this.hasNews && !this.#isClosed) {
+  async next(): Promise<ChangedInvocations | undefined> {
+    while (!this.hasChanges && !this.#isClosed) {
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });

@@ -9,7 +9,7 @@ interface Waiting {
 }
 
 /** The digests of one replica's states, by log index. */
-export class DigestBook {
+export class DigestHistory {
   readonly #digests = new Map<number, Promise<string | undefined>>();
   #waiting: Waiting[] = [];
   #passedIndex = 0;

@@ -25,10 +25,10 @@ export function registerVerify({ calls, ledPartitions, check }: VerifyOptions): 
     const { partitionIds } = decodeJson(payload) as {
       readonly partitionIds?: unknown;
     };
-    const isAsked = (id: number): boolean =>
+    const isRequested = (id: number): boolean =>
       !Array.isArray(partitionIds) || partitionIds.includes(id);
     const partitions: VerifiedPartition[] = [];
-    for (const partitionId of ledPartitions().filter(isAsked)) {
+    for (const partitionId of ledPartitions().filter(isRequested)) {
       const verdict = await check(partitionId);
       if (verdict !== undefined) partitions.push({ partitionId, ...verdict });
     }

@@ -1,5 +1,5 @@
 import type { InvocationId } from "#core/model/index";
-import type { InvokerStatus, KnownAttempt } from "#runtime/invoker/index";
+import type { InvokerStatus, TrackedAttempt } from "#runtime/invoker/index";
 
 /** The invoker's status of an invocation. `status` is undefined if the invoker no longer has it. */
 export interface AttemptChange {
@@ -11,7 +11,7 @@ export interface AttemptChange {
 /** Lists the attempts that an invoker is tracking. */
 export interface AttemptSource {
   /** Returns the attempts of one partition, or of all partitions. */
-  attempts(partitionId?: number): Iterable<KnownAttempt>;
+  attempts(partitionId?: number): Iterable<TrackedAttempt>;
 }
 
 /** Number of attempts examined before yielding to the event loop. */
@@ -82,7 +82,7 @@ export class AttemptWatch {
 }
 
 /** Returns the next page of attempts, with their current status. */
-function nextPage(attempts: Iterator<KnownAttempt>): AttemptChange[] {
+function nextPage(attempts: Iterator<TrackedAttempt>): AttemptChange[] {
   const page: AttemptChange[] = [];
   for (let next = attempts.next(); next.done !== true; next = attempts.next()) {
     if (page.push(withStatus(next.value)) === ATTEMPTS_AT_ONCE) break;
@@ -90,7 +90,7 @@ function nextPage(attempts: Iterator<KnownAttempt>): AttemptChange[] {
   return page;
 }
 
-export function withStatus(attempt: KnownAttempt): AttemptChange {
+export function withStatus(attempt: TrackedAttempt): AttemptChange {
   const { invocationId, partitionId } = attempt;
   return { invocationId, partitionId, status: attempt.status() };
 }

@@ -13,8 +13,8 @@ import type { PartitionProcessor } from "../processor.ts";
 import type { AttemptSource } from "./attempt-watch.ts";
 import { withStatus } from "./attempt-watch.ts";
 import { splitChanges } from "./change-buffer.ts";
-import { type AskLeader, type LeaderNews, LeaderWatch } from "./leader-watch.ts";
-import { RowTeller } from "./row-teller.ts";
+import { type LeaderUpdate, LeaderWatch, type PollLeader } from "./leader-watch.ts";
+import { IndexRowEncoder } from "./row-teller.ts";
 import { readStoredRows } from "./stored-rows.ts";
 import type { WatchService } from "./watch-service.ts";
 
@@ -29,7 +29,7 @@ export interface FeedListener {
   isBehind(): boolean;
 }
 
-export interface InvocationFeedOptions {
+export interface SqlIndexFeedOptions {
   readonly engine: KeyValueEngine;
   readonly invoker: AttemptSource;
   /** Ids of all partitions of the cluster. */
@@ -37,7 +37,7 @@ export interface InvocationFeedOptions {
   processor(partitionId: number): PartitionProcessor | undefined;
   /** Returns the tables of a partition, from the local replica or else from its leader. */
   tables(partitionId: number): PartitionTables;
-  readonly askLeader: AskLeader;
+  readonly pollLeader: PollLeader;
   /** Serves the feeds of other nodes. */
   readonly watches: WatchService;
   /** These notes let the SQL index resume after a restart. */
@@ -71,19 +71,19 @@ const EMPTY = new Uint8Array(0);
  * invokers, and the rows that leaders send for partitions without a local replica. Written rows are
  * pushed continuously. Attempt status is not stored, so `catchUp` collects it on demand.
  */
-export class InvocationFeed implements InvocationFollower {
-  readonly #options: InvocationFeedOptions;
+export class SqlIndexFeed implements InvocationFollower {
+  readonly #options: SqlIndexFeedOptions;
   #listener: FeedListener | undefined;
-  #teller: RowTeller;
+  #encoder: IndexRowEncoder;
   #leaders: LeaderWatch;
   #fetchTimer: NodeJS.Timeout | undefined;
   /** Serializes the polling of leaders: only one round runs at a time. */
-  #asking: Promise<unknown> = Promise.resolve();
+  #polling: Promise<unknown> = Promise.resolve();
 
-  constructor(options: InvocationFeedOptions) {
+  constructor(options: SqlIndexFeedOptions) {
     this.#options = options;
-    this.#leaders = new LeaderWatch(options.askLeader);
-    this.#teller = this.#newTeller();
+    this.#leaders = new LeaderWatch(options.pollLeader);
+    this.#encoder = this.#newEncoder();
   }
 
   get isFollowing(): boolean {
@@ -129,8 +129,8 @@ export class InvocationFeed implements InvocationFollower {
   end(): void {
     clearInterval(this.#fetchTimer);
     this.#listener = undefined;
-    this.#leaders = new LeaderWatch(this.#options.askLeader);
-    this.#teller = this.#newTeller();
+    this.#leaders = new LeaderWatch(this.#options.pollLeader);
+    this.#encoder = this.#newEncoder();
   }
 
   /** Deletes the change notes. Call this when no saved SQL index is left that could resume. */
@@ -149,7 +149,7 @@ export class InvocationFeed implements InvocationFollower {
   onWritten(row: WrittenRow<InvocationStatus>): void {
     const { watches, notes } = this.#options;
     if (notes.isNoting) notes.add(row.key);
-    if (this.hasListener) this.#teller.onWritten(row);
+    if (this.hasListener) this.#encoder.onWritten(row);
     if (watches.isFollowing) watches.onWritten(row);
   }
 
@@ -160,7 +160,7 @@ export class InvocationFeed implements InvocationFollower {
     // Wait until the batch with the new note is submitted, so that this note is deleted too.
     if (notes.isFull) queueMicrotask(() => void this.forget().catch(() => undefined));
     if (!this.hasListener) return;
-    if (state !== undefined) this.#teller.reach(write.partitionId, state);
+    if (state !== undefined) this.#encoder.reach(write.partitionId, state);
     // Hand over only between writes, so that the SQL index saves all of a write or none of it.
     this.#handOverLarge();
   }
@@ -178,7 +178,7 @@ export class InvocationFeed implements InvocationFollower {
 
   /** Invalidates all rows reported so far for a partition. */
   reset(partitionId: number): void {
-    if (this.hasListener) this.#teller.reset(partitionId);
+    if (this.hasListener) this.#encoder.reset(partitionId);
   }
 
   #beginNotes(partitionId: number): void {
@@ -211,7 +211,7 @@ export class InvocationFeed implements InvocationFollower {
       while (this.#isBehind(listener)) await sleep(LISTENER_CHECK_MS);
       return isListening();
     };
-    if (withAttempts && (await mayGoOn())) await this.#teller.addChangedAttempts(mayGoOn);
+    if (withAttempts && (await mayGoOn())) await this.#encoder.addChangedAttempts(mayGoOn);
     this.#handOver();
     return isListening();
   }
@@ -221,9 +221,9 @@ export class InvocationFeed implements InvocationFollower {
   }
 
   /** Sends all rows of a partition, for a listener that cannot open the store that holds them. */
-  async tellAll(partitionId: number): Promise<void> {
+  async sendAllRows(partitionId: number): Promise<void> {
     await this.#options.flush();
-    const { writer } = this.#teller;
+    const { writer } = this.#encoder;
     const pages = readStoredRows(this.#options.tables(partitionId), { withInputs: true });
     for await (const page of pages) {
       for (const row of page) {
@@ -236,24 +236,24 @@ export class InvocationFeed implements InvocationFollower {
 
   /** Returns the encoded rows of the invoker's invocations, at most `IN_FLIGHT_MAX`. */
   async readInFlight(): Promise<Uint8Array<ArrayBuffer>> {
-    const teller = this.#newTeller(() => undefined);
+    const encoder = this.#newEncoder(() => undefined);
     const attempts = Iterator.from(this.#options.invoker.attempts()).take(IN_FLIGHT_MAX);
-    await teller.addAttempts(attempts.map(withStatus).toArray());
-    return teller.writer.take();
+    await encoder.addAttempts(attempts.map(withStatus).toArray());
+    return encoder.writer.take();
   }
 
   /** Polls the leaders of these partitions, and waits until the local replicas have caught up. */
   async #learn(partitionIds: readonly number[]): Promise<boolean> {
-    const learned = this.#asking.then(() =>
+    const learned = this.#polling.then(() =>
       Promise.allSettled(
         partitionIds.map(async (partitionId) => {
           const hasReplica = this.#options.processor(partitionId) !== undefined;
-          const news = await this.#leaders.learn(partitionId, !hasReplica);
-          return news === undefined || this.#follow(news);
+          const update = await this.#leaders.learn(partitionId, !hasReplica);
+          return update === undefined || this.#follow(update);
         }),
       ),
     );
-    this.#asking = learned;
+    this.#polling = learned;
     // Each leader's update is used even if other leaders fail to respond.
     const found = await learned;
     const failed = found.find((each) => each.status === "rejected");
@@ -261,7 +261,7 @@ export class InvocationFeed implements InvocationFollower {
     return found.every((each) => each.status === "fulfilled" && each.value);
   }
 
-  async #follow({ partitionId, appliedIndex, rows, isNew }: LeaderNews): Promise<boolean> {
+  async #follow({ partitionId, appliedIndex, rows, isNew }: LeaderUpdate): Promise<boolean> {
     const replica = this.#options.processor(partitionId);
     if (replica !== undefined) {
       const giveUpAtMs = performance.now() + BEHIND_MS_MAX;
@@ -271,7 +271,7 @@ export class InvocationFeed implements InvocationFollower {
       }
       return true;
     }
-    if (isNew) this.#teller.reset(partitionId);
+    if (isNew) this.#encoder.reset(partitionId);
     this.#handOver();
     const listener = this.#listener;
     for (const bytes of rows.flatMap((all) => splitChanges(all, HAND_OVER_BYTES))) {
@@ -291,22 +291,22 @@ export class InvocationFeed implements InvocationFollower {
     if (this.#listener === listener) this.#handOver();
   }
 
-  #newTeller(onAdded = () => this.#handOverLarge()): RowTeller {
+  #newEncoder(onAdded = () => this.#handOverLarge()): IndexRowEncoder {
     const { invoker, processor, tables } = this.#options;
     const leaders = this.#leaders;
     function* attempts() {
       yield* invoker.attempts();
       yield* leaders.attempts();
     }
-    return new RowTeller({ attempts: { attempts }, processor, tables, onAdded });
+    return new IndexRowEncoder({ attempts: { attempts }, processor, tables, onAdded });
   }
 
   #handOverLarge(): void {
-    if (this.#teller.writer.length >= HAND_OVER_BYTES) this.#handOver();
+    if (this.#encoder.writer.length >= HAND_OVER_BYTES) this.#handOver();
   }
 
   #handOver(): void {
-    const { writer } = this.#teller;
+    const { writer } = this.#encoder;
     if (writer.length > 0) this.#listener?.onChanges(writer.take());
   }
 }

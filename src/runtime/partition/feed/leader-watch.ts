@@ -1,9 +1,9 @@
 import type { InvocationId } from "#core/model/index";
-import type { InvokerStatus, KnownAttempt } from "#runtime/invoker/index";
+import type { InvokerStatus, TrackedAttempt } from "#runtime/invoker/index";
 import type { WatchReply, WatchRequest } from "./watch-codec.ts";
 
 /** Polls the leader of a partition. Resolves with undefined if this node has become the leader. */
-export type AskLeader = (request: WatchRequest) => Promise<WatchReply | undefined>;
+export type PollLeader = (request: WatchRequest) => Promise<WatchReply | undefined>;
 
 /** A partition that another node leads. */
 interface Watched {
@@ -13,7 +13,7 @@ interface Watched {
 }
 
 /** The result of polling a partition that another node leads. */
-export interface LeaderNews {
+export interface LeaderUpdate {
   readonly partitionId: number;
   /** Index of the last record that the leader had applied. */
   readonly appliedIndex: number;
@@ -28,15 +28,15 @@ export interface LeaderNews {
  * partitions without a local replica. `WatchService` is the server side.
  */
 export class LeaderWatch {
-  readonly #ask: AskLeader;
+  readonly #ask: PollLeader;
   readonly #watched = new Map<number, Watched>();
 
-  constructor(ask: AskLeader) {
+  constructor(ask: PollLeader) {
     this.#ask = ask;
   }
 
   /** Returns the attempts of partitions that have a local replica and a remote leader. */
-  attempts(): readonly KnownAttempt[] {
+  attempts(): readonly TrackedAttempt[] {
     return [...this.#watched].flatMap(([partitionId, { attempts }]) =>
       [...attempts].map(([invocationId, status]) => ({
         invocationId,
@@ -58,7 +58,7 @@ export class LeaderWatch {
    *
    * @param wantsRows true if this node has no replica of the partition
    */
-  async learn(partitionId: number, wantsRows: boolean): Promise<LeaderNews | undefined> {
+  async learn(partitionId: number, wantsRows: boolean): Promise<LeaderUpdate | undefined> {
     const known = this.#watched.get(partitionId);
     const watched =
       known?.hasRows === wantsRows

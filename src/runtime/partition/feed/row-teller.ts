@@ -22,9 +22,9 @@ import { type AttemptChange, type AttemptSource, AttemptWatch } from "./attempt-
 import { findAwaited } from "./awaited.ts";
 import { ChangeWriter } from "./change-buffer.ts";
 import { readAwaited } from "./stored-rows.ts";
-import { encodeToldRow, WHOLE_ROW_BYTES_MAX } from "./told-rows.ts";
+import { encodeIndexRow, WHOLE_ROW_BYTES_MAX } from "./told-rows.ts";
 
-export interface RowTellerOptions {
+export interface IndexRowEncoderOptions {
   /** Source of the attempt status that is encoded with the rows. */
   readonly attempts: AttemptSource;
   processor(partitionId: number): Pick<PartitionProcessor, "store"> | undefined;
@@ -38,12 +38,12 @@ const TABLE_PREFIX_BYTES = 3;
 const EMPTY = new Uint8Array(0);
 
 /** Encodes the rows that stores write, and the invokers' attempt status, for the SQL index. */
-export class RowTeller {
-  readonly #options: RowTellerOptions;
+export class IndexRowEncoder {
+  readonly #options: IndexRowEncoderOptions;
   readonly #watch: AttemptWatch;
   readonly writer = new ChangeWriter();
 
-  constructor(options: RowTellerOptions) {
+  constructor(options: IndexRowEncoderOptions) {
     this.#options = options;
     this.#watch = new AttemptWatch(options.attempts);
   }
@@ -63,7 +63,7 @@ export class RowTeller {
       awaits: this.#awaitedBy(name as InvocationId, partitionId, future),
       id: key.subarray(TABLE_PREFIX_BYTES),
       beforeMs: before?.metadata.createdAtMs ?? 0,
-      status: this.#told(row, partitionId),
+      status: this.#encodeStatus(row, partitionId),
       attempt: EMPTY,
     });
   }
@@ -72,14 +72,14 @@ export class RowTeller {
    * Encodes a status for the SQL index. The input is sent once, with an invocation's first row,
    * when its journal is still in memory.
    */
-  #told({ name, value, bytes, before }: WrittenRow<InvocationStatus>, partitionId: number) {
+  #encodeStatus({ name, value, bytes, before }: WrittenRow<InvocationStatus>, partitionId: number) {
     if (value === undefined) return bytes;
     const isShort = bytes.length <= WHOLE_ROW_BYTES_MAX;
-    if (hasEntries(bytes)) return isShort ? bytes : encodeToldRow(value, entriesIn(bytes)[0]);
+    if (hasEntries(bytes)) return isShort ? bytes : encodeIndexRow(value, entriesIn(bytes)[0]);
     const isFirst = before?.metadata.createdAtMs !== value.metadata.createdAtMs;
     const hasInput = isFirst && keepsJournal(value);
     const input = hasInput ? this.#journalOf(name as InvocationId, partitionId)?.[0] : undefined;
-    return isShort && input === undefined ? bytes : encodeToldRow(value, input);
+    return isShort && input === undefined ? bytes : encodeIndexRow(value, input);
   }
 
   /** Marks that everything stored up to this state has been reported. */

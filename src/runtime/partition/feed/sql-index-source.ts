@@ -8,11 +8,16 @@ import type { InvocationRow } from "../client.ts";
 import { invocationRow } from "../invocation-row.ts";
 import { AWAITED } from "./awaited.ts";
 import type { RowChange } from "./change-buffer.ts";
-import { readSomeRows, readStoredRows, type StoredRow, type Wanted } from "./stored-rows.ts";
+import {
+  readStoredRows,
+  readStoredRowsById,
+  type StoredRow,
+  type StoredRowOptions,
+} from "./stored-rows.ts";
 
 export { hasEntries as hasInput } from "#runtime/partition-store/index";
 export { type BufferedChange, type RowChange, readChanges } from "./change-buffer.ts";
-export { inputIn, readToldRow, type ToldPayloads } from "./told-rows.ts";
+export { type IndexRowPayloads, inputIn, readIndexRow } from "./told-rows.ts";
 export type { NotedState, StoredRow };
 export { AWAITED };
 
@@ -52,13 +57,13 @@ export interface StoredInvocations {
 /** Opens a second, read-only handle on the store in a directory. */
 export async function openStoredInvocations(
   directory: string,
-  wanted: Wanted,
+  wanted: StoredRowOptions,
 ): Promise<StoredInvocations> {
   const reader = await openRocksDbReader(directory);
   const tables = (partitionId: number) => new PartitionTables(reader, partitionId);
   return {
     of: (partitionId) => readStoredRows(tables(partitionId), wanted),
-    some: (partitionId, ids) => readSomeRows(tables(partitionId), ids, wanted),
+    some: (partitionId, ids) => readStoredRowsById(tables(partitionId), ids, wanted),
     stateOf: (partitionId) => tables(partitionId).notedState(),
     changedSince: (partitionId, state) => tables(partitionId).changedSince(state),
     close: () => reader.close(),

@@ -8,7 +8,7 @@ import {
   type StoredInvocation,
 } from "#runtime/partition-store/index";
 import { AwaitedSearch } from "./awaited.ts";
-import { encodeToldRow, WHOLE_ROW_BYTES_MAX, withInput } from "./told-rows.ts";
+import { encodeIndexRow, WHOLE_ROW_BYTES_MAX, withInput } from "./told-rows.ts";
 
 /** The SQL index gets an invocation in this form, with its input and what it waits for. */
 export interface StoredRow extends Omit<StoredInvocation, "row"> {
@@ -17,7 +17,7 @@ export interface StoredRow extends Omit<StoredInvocation, "row"> {
 }
 
 /** Selects what the SQL index needs besides statuses. */
-export interface Wanted {
+export interface StoredRowOptions {
   readonly withInputs: boolean;
 }
 
@@ -33,7 +33,7 @@ const SOME_ROWS = 256;
 /** Yields all invocations of a partition, with what they wait for. Reads one page ahead. */
 export async function* readStoredRows(
   tables: PartitionTables,
-  wanted: Wanted,
+  wanted: StoredRowOptions,
 ): AsyncIterable<Page> {
   let [page, bytes]: [StoredInvocation[], number] = [[], 0];
   let ahead: Promise<Page> = Promise.resolve([]);
@@ -57,10 +57,10 @@ export async function* readStoredRows(
 }
 
 /** Like `readStoredRows`, but only for these ids. Skips ids that do not exist. */
-export async function* readSomeRows(
+export async function* readStoredRowsById(
   tables: PartitionTables,
   ids: readonly Uint8Array[],
-  wanted: Wanted,
+  wanted: StoredRowOptions,
 ): AsyncIterable<Page> {
   for (let start = 0; start < ids.length; start += SOME_ROWS) {
     const rows = await tables.someInvocations(ids.slice(start, start + SOME_ROWS));
@@ -71,7 +71,7 @@ export async function* readSomeRows(
 async function complete(
   tables: PartitionTables,
   rows: readonly StoredInvocation[],
-  { withInputs }: Wanted,
+  { withInputs }: StoredRowOptions,
 ): Promise<Page> {
   const lacking = withInputs ? rows.filter(({ row }) => !hasEntries(row)) : [];
   const apart = new Map(lacking.map(({ id, row }) => [id, row]));
@@ -95,7 +95,7 @@ async function complete(
 
 function shortened(row: Uint8Array): Uint8Array {
   if (row.length <= WHOLE_ROW_BYTES_MAX) return row;
-  return encodeToldRow(decode(statusCodec, row), entriesIn(row)[0]);
+  return encodeIndexRow(decode(statusCodec, row), entriesIn(row)[0]);
 }
 
 /** Returns the `AWAITED` bits of an invocation, from its stored journal. `id` is its 24-byte id. */

@@ -23,7 +23,7 @@ export const WHOLE_ROW_BYTES_MAX = SEARCHED_BYTES_MAX;
  *
  * @param input the journal's first entry; undefined if the SQL index has it or there is none
  */
-export function encodeToldRow(status: InvocationStatus, input: JournalEntry | undefined) {
+export function encodeIndexRow(status: InvocationStatus, input: JournalEntry | undefined) {
   const short = withShortResult(status);
   // Append nothing: any bytes after the status count as the input, even an empty journal.
   if (input === undefined) return encodeShared(statusCodec, short);
@@ -48,7 +48,7 @@ function shortInput(entry: JournalEntry): JournalEntry {
 }
 
 /** The status and the searchable payloads of a row for the SQL index. */
-export interface ToldPayloads {
+export interface IndexRowPayloads {
   readonly status: InvocationStatus;
   /** Undefined unless the invocation has succeeded. */
   readonly result: Uint8Array | undefined;
@@ -57,7 +57,7 @@ export interface ToldPayloads {
   readonly keepsInput: boolean;
 }
 
-export function readToldRow(row: Uint8Array, wantsInput = false): ToldPayloads {
+export function readIndexRow(row: Uint8Array, wantsInput = false): IndexRowPayloads {
   const reader = new RowReader(row);
   const status = statusCodec.read(reader);
   const result = status.kind === "completed" ? status.result : undefined;

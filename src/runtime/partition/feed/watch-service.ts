@@ -3,7 +3,7 @@ import type { InvocationStatus } from "#core/model/index";
 import type { PartitionTables, RowFollower, WrittenRow } from "#runtime/partition-store/index";
 import type { PartitionProcessor } from "../processor.ts";
 import { type AttemptChange, type AttemptSource, AttemptWatch } from "./attempt-watch.ts";
-import { inWholeMs, RowTeller } from "./row-teller.ts";
+import { IndexRowEncoder, inWholeMs } from "./row-teller.ts";
 import type { WatchedAttempt, WatchReply, WatchRequest } from "./watch-codec.ts";
 
 export interface WatchServiceOptions {
@@ -28,7 +28,7 @@ interface Session {
   name: string;
   readonly partitionId: number;
   /** Encodes rows for a node without a replica. Undefined for a node that needs only attempts. */
-  readonly rows: RowTeller | undefined;
+  readonly rows: IndexRowEncoder | undefined;
   readonly watch: AttemptWatch;
   attempts: AttemptChange[];
   appliedIndex: number;
@@ -42,7 +42,7 @@ interface Session {
 export class WatchService implements RowFollower<InvocationStatus> {
   readonly #options: WatchServiceOptions;
   readonly #sessions = new Map<string, Session>();
-  #tellsRows = false;
+  #sendsRows = false;
   #lastNumber: number;
   #unusedTimer: NodeJS.Timeout | undefined;
 
@@ -53,7 +53,7 @@ export class WatchService implements RowFollower<InvocationStatus> {
   }
 
   get isFollowing(): boolean {
-    return this.#tellsRows;
+    return this.#sendsRows;
   }
 
   onWritten(row: WrittenRow<InvocationStatus>): void {
@@ -79,7 +79,7 @@ export class WatchService implements RowFollower<InvocationStatus> {
     const session = isNew || known === undefined ? this.#begin(partitionId, wantsRows) : known;
     this.#sessions.set(key, session);
     this.#noteRows();
-    if (session.attempts.length === 0) await this.#look(session);
+    if (session.attempts.length === 0) await this.#collectChanges(session);
     const attempts = session.attempts.splice(0, ATTEMPTS_MAX).map(toWatched);
     // Rename the session with each reply, so the next request proves that this reply arrived.
     session.name = this.#nextName();
@@ -97,7 +97,7 @@ export class WatchService implements RowFollower<InvocationStatus> {
     const attempts = () => this.#options.invoker.attempts(partitionId);
     const { processor, tables } = this.#options;
     const onAdded = (): void => undefined;
-    const rows = new RowTeller({ attempts: { attempts }, processor, tables, onAdded });
+    const rows = new IndexRowEncoder({ attempts: { attempts }, processor, tables, onAdded });
     return {
       name: "",
       partitionId,
@@ -109,7 +109,7 @@ export class WatchService implements RowFollower<InvocationStatus> {
     };
   }
 
-  async #look(session: Session): Promise<void> {
+  async #collectChanges(session: Session): Promise<void> {
     session.usedAtMs = this.#options.clock.monotonicMs();
     session.appliedIndex = this.#options.processor(session.partitionId)?.appliedIndex ?? 0;
     if (session.rows === undefined) {
@@ -129,7 +129,7 @@ export class WatchService implements RowFollower<InvocationStatus> {
   }
 
   #noteRows(): void {
-    this.#tellsRows = [...this.#sessions.values()].some(({ rows }) => rows !== undefined);
+    this.#sendsRows = [...this.#sessions.values()].some(({ rows }) => rows !== undefined);
   }
 
   #nextName(): string {

@@ -1,9 +1,9 @@
 import type { InvocationId } from "#core/model/index";
 import type { PartitionClient } from "../client.ts";
-import { type InvocationProgress, type KnownProgress, markOf } from "./progress.ts";
+import { type InvocationProgress, type KnownProgress, progressMarkOf } from "./progress.ts";
 
-/** The next update that an `InvocationFollower` returns. */
-export type FollowedNews =
+/** The next update that an `ProgressFollower` returns. */
+export type ProgressUpdate =
   | {
       readonly kind: "progress";
       readonly progress: InvocationProgress;
@@ -16,7 +16,7 @@ export type FollowedNews =
   | { readonly kind: "replaced" };
 
 /** Follows the progress of one invocation, and remembers how much it has received. */
-export class InvocationFollower {
+export class ProgressFollower {
   readonly #partitions: PartitionClient;
   readonly #id: InvocationId;
   #known: KnownProgress;
@@ -32,7 +32,7 @@ export class InvocationFollower {
   }
 
   /** Waits for the next update. Rejects with `REQUEST_ABORTED` when the signal aborts. */
-  async next(signal: AbortSignal): Promise<FollowedNews> {
+  async next(signal: AbortSignal): Promise<ProgressUpdate> {
     const before = this.#known;
     // A completed invocation will not change again, so clear the mark to get an immediate reply.
     const mark = before.mark === "completed" ? undefined : before.mark;
@@ -46,7 +46,7 @@ export class InvocationFollower {
     this.#known = {
       incarnation,
       entryCount: before.entryCount + entries.length,
-      mark: hasMore ? before.mark : markOf(progress),
+      mark: hasMore ? before.mark : progressMarkOf(progress),
     };
     return { kind: "progress", progress, before };
   }

@@ -17,13 +17,17 @@ import {
   targetCodec,
 } from "#core/records/model-codec";
 import { journalEntryCodec } from "#core/records/row-codec";
-import type { Asked, AskedPlace, LeaderQuestion } from "../inspection/leader-question.ts";
+import type {
+  LeaderQuery,
+  LeaderQueryContext,
+  PartitionQueryRequest,
+} from "../inspection/leader-question.ts";
 import { requireLeader } from "../inspection/leader-question.ts";
 import { aborted } from "../leadership/refusals.ts";
 import { checkId } from "../routing/incoming-check.ts";
 import {
+  hasNewProgress,
   type InvocationProgress,
-  isNews,
   type KnownProgress,
   type ProgressRequest,
   readProgress,
@@ -59,8 +63,8 @@ const progressCodec: Codec<InvocationProgress> = message<InvocationProgress>({
  * Returns the progress of an invocation, if it exists. If the request includes `known`, the leader
  * responds only once the progress differs from it.
  */
-export const PROGRESS: LeaderQuestion<
-  Asked & ProgressRequest,
+export const PROGRESS_QUERY: LeaderQuery<
+  PartitionQueryRequest & ProgressRequest,
   { readonly progress: InvocationProgress | undefined }
 > = {
   service: "partition.progress",
@@ -70,11 +74,11 @@ export const PROGRESS: LeaderQuestion<
     known: optional(3, knownCodec),
   }),
   answer: message({ progress: optional(1, progressCodec) }),
-  async find(request, place) {
+  async find(request, context) {
     checkId(request.invocationId);
-    if (request.known !== undefined) return { progress: await awaitNews(request, place) };
-    await requireLeader(place.processor).confirm();
-    return { progress: await readNow(request, place) };
+    if (request.known !== undefined) return { progress: await awaitProgress(request, context) };
+    await requireLeader(context.processor).confirm();
+    return { progress: await readNow(request, context) };
   },
 };
 
@@ -82,19 +86,19 @@ export const PROGRESS: LeaderQuestion<
  * Waits until the progress differs from `request.known`. Rejects with `REQUEST_ABORTED` when the
  * caller leaves.
  */
-async function awaitNews(
+async function awaitProgress(
   request: ProgressRequest,
-  place: AskedPlace,
+  context: LeaderQueryContext,
 ): Promise<InvocationProgress | undefined> {
-  const { node, signal } = place;
+  const { node, signal } = context;
   // Subscribe first, so that no change is missed while the tables are read.
   const reader = node.changes.subscribe(request.invocationId);
   const close = () => reader.close();
   signal.addEventListener("abort", close);
   try {
     for (;;) {
-      const progress = await readNow(request, place);
-      if (isNews(progress, request.known)) return progress;
+      const progress = await readNow(request, context);
+      if (hasNewProgress(progress, request.known)) return progress;
       if ((await reader.next()) === undefined || signal.aborted) throw aborted();
     }
   } finally {
@@ -105,7 +109,7 @@ async function awaitNews(
 
 async function readNow(
   request: ProgressRequest,
-  { node, processor }: AskedPlace,
+  { node, processor }: LeaderQueryContext,
 ): Promise<InvocationProgress | undefined> {
   requireLeader(processor);
   const attempt = node.attemptOf(request.invocationId);

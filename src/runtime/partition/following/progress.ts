@@ -18,7 +18,7 @@ export interface KnownProgress {
   readonly incarnation: number | undefined;
   /** Number of journal entries that the caller has. */
   readonly entryCount: number;
-  /** `markOf` of the last progress that the caller received. */
+  /** `progressMarkOf` of the last progress that the caller received. */
   readonly mark: string | undefined;
 }
 
@@ -73,7 +73,7 @@ const ENTRY_BYTES_MAX = 256 * 1024;
 /**
  * Returns a token for the current state. Callers send it back to avoid receiving that state again.
  */
-export function markOf({ state, attemptCount }: InvocationProgress): string {
+export function progressMarkOf({ state, attemptCount }: InvocationProgress): string {
   return state === "backing-off" ? `${state}-${attemptCount}` : state;
 }
 
@@ -110,13 +110,13 @@ export function readProgress(
 }
 
 /** Returns true if the progress contains something that the caller has not seen. */
-export function isNews(
+export function hasNewProgress(
   progress: InvocationProgress | undefined,
   known: KnownProgress | undefined,
 ): boolean {
   if (progress === undefined || known === undefined) return true;
   const isOther = known.incarnation !== progress.incarnation;
-  return isOther || progress.entries.length > 0 || known.mark !== markOf(progress);
+  return isOther || progress.entries.length > 0 || known.mark !== progressMarkOf(progress);
 }
 
 const NO_ENTRIES = { entries: [], hasMore: false } as const;

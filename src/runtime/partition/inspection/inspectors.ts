@@ -8,15 +8,20 @@ import type { InvocationId } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import type { PartitionTables } from "#runtime/partition-store/index";
-import { type Asked, type AskedPlace, notLeader, requireLeader } from "./leader-question.ts";
+import {
+  type LeaderQueryContext,
+  notLeader,
+  type PartitionQueryRequest,
+  requireLeader,
+} from "./leader-question.ts";
 
 /** An inspector's access to a partition that this node leads. */
 export interface InspectedPartition {
   readonly partitionId: number;
   /** Runs a function on the in-memory tables. It must only read, and may be run more than once. */
-  read<T>(question: (state: PartitionState) => T): Promise<T>;
+  read<T>(query: (state: PartitionState) => T): Promise<T>;
   /** Like `read`, but the function sees contents as they are stored, possibly encrypted. */
-  readStored<T>(question: (state: PartitionState) => T): T | Promise<T>;
+  readStored<T>(query: (state: PartitionState) => T): T | Promise<T>;
   /** Flushes, and returns the tables on disk with everything that was applied before the call. */
   tables(): Promise<PartitionTables>;
   attemptOf(id: InvocationId): InvokerStatus | undefined;
@@ -31,18 +36,18 @@ export interface InspectedPartition {
 export type Inspector = (partition: InspectedPartition, request: unknown) => Promise<unknown>;
 
 /** A query for one of the inspectors. */
-export interface InspectionRequest extends Asked {
+export interface InspectionRequest extends PartitionQueryRequest {
   /** Name of the inspector. */
   readonly name: string;
   /** Any JSON value. */
   readonly request: unknown;
 }
 
-export interface Patience {
+export interface LeaderTimeout {
   /**
    * Timeout for finding a leader that responds; defaults to that of calls. Not sent to the leader.
    */
-  readonly patienceMs?: number | undefined;
+  readonly leaderTimeoutMs?: number | undefined;
 }
 
 /** Sends queries to the inspectors of partition leaders, on any node. */
@@ -53,7 +58,7 @@ export interface PartitionInspection {
   partitionOf(id: InvocationId): number;
   partitionOfKey(partitionKey: bigint): number;
   /** Resolves with undefined if there is no result. Rejects like other requests to partitions. */
-  inspect(request: InspectionRequest & Patience): Promise<Uint8Array | undefined>;
+  inspect(request: InspectionRequest & LeaderTimeout): Promise<Uint8Array | undefined>;
 }
 
 /**
@@ -62,7 +67,7 @@ export interface PartitionInspection {
  */
 export async function askLeader<Answer>(
   partitions: Pick<PartitionInspection, "inspect">,
-  request: InspectionRequest & Patience,
+  request: InspectionRequest & LeaderTimeout,
 ): Promise<Answer> {
   return decodeJson<Answer>((await partitions.inspect(request)) ?? new Uint8Array(0));
 }
@@ -71,17 +76,17 @@ export async function askLeader<Answer>(
  * Runs the requested inspector. Rejects with `PARTITION_NOT_LEADER` if this node does not lead, and
  * also while the inspector is not registered yet.
  */
-export async function findInspected(
+export async function runInspector(
   { partitionId, name, request }: InspectionRequest,
-  { node, processor }: AskedPlace,
+  { node, processor }: LeaderQueryContext,
 ): Promise<{ readonly answer: Uint8Array | undefined }> {
   const inspector = node.inspectors.get(name);
   if (inspector === undefined) throw notLeader(partitionId);
   await requireLeader(processor).confirm();
   const partition: InspectedPartition = {
     partitionId,
-    read: async (question) => processor.store.read(question),
-    readStored: (question) => processor.store.readStored(question),
+    read: async (query) => processor.store.read(query),
+    readStored: (query) => processor.store.readStored(query),
     tables: async () => {
       await node.flush();
       return node.tables(partitionId);

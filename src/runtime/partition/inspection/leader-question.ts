@@ -13,7 +13,7 @@ import type { PartitionProcessor } from "../processor.ts";
 import type { Inspector } from "./inspectors.ts";
 
 /** Every query names its partition. */
-export interface Asked {
+export interface PartitionQueryRequest {
   readonly partitionId: number;
 }
 
@@ -21,18 +21,18 @@ export interface Asked {
  * One kind of query: its wire format, and how the leader handles it. Nodes of different versions
  * query each other, so the service name must not change and field numbers are never reused.
  */
-export interface LeaderQuestion<Request extends Asked, Answer> {
+export interface LeaderQuery<Request extends PartitionQueryRequest, Answer> {
   readonly service: ServiceName;
   readonly request: Codec<Request>;
   readonly answer: Codec<Answer>;
   /**
    * Handles the query. If it rejects with `PARTITION_NOT_LEADER`, the caller tries another node.
    */
-  find(request: Request, place: AskedPlace): Promise<Answer>;
+  find(request: Request, context: LeaderQueryContext): Promise<Answer>;
 }
 
 /** The parts of a node that query handlers use. */
-export interface AskedNode {
+export interface LeaderQueryNode {
   readonly nodeId: number;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -47,11 +47,11 @@ export interface AskedNode {
 }
 
 /** Context of a query handler: the leading node, its replica and the caller. */
-export interface AskedPlace {
-  readonly node: AskedNode;
+export interface LeaderQueryContext {
+  readonly node: LeaderQueryNode;
   readonly processor: PartitionProcessor;
   /** Id of the calling node, which may be this node. */
-  readonly askedBy: number;
+  readonly callerNodeId: number;
   /** Aborts when the caller has left. */
   readonly signal: AbortSignal;
 }

@@ -14,16 +14,16 @@ import {
   watchReplyCodec,
   watchRequestCodec,
 } from "../feed/watch-codec.ts";
-import { PROGRESS } from "../following/progress-question.ts";
-import { findInspected, type InspectionRequest } from "./inspectors.ts";
-import type { Asked, LeaderQuestion } from "./leader-question.ts";
-import { LINK } from "./link-question.ts";
-import { ROWS } from "./rows-question.ts";
-import { STREAM } from "./stream-question.ts";
+import { PROGRESS_QUERY } from "../following/progress-question.ts";
+import { type InspectionRequest, runInspector } from "./inspectors.ts";
+import type { LeaderQuery, PartitionQueryRequest } from "./leader-question.ts";
+import { LINK_QUERY } from "./link-question.ts";
+import { ROWS_QUERY } from "./rows-question.ts";
+import { STREAM_QUERY } from "./stream-question.ts";
 
 /** Returns the attempt status from the leader's invoker, in the order of the requested ids. */
-export const ATTEMPTS: LeaderQuestion<
-  Asked & { readonly invocationIds: readonly InvocationId[] },
+export const ATTEMPTS_QUERY: LeaderQuery<
+  PartitionQueryRequest & { readonly invocationIds: readonly InvocationId[] },
   { readonly attempts: readonly { readonly attempt: InvokerStatus | undefined }[] }
 > = {
   service: "partition.attempts",
@@ -39,8 +39,8 @@ export const ATTEMPTS: LeaderQuestion<
 /**
  * Returns the scopes of a partition's keyed instances. `isKnown` is false if there are too many.
  */
-export const SCOPES: LeaderQuestion<
-  Asked,
+export const SCOPES_QUERY: LeaderQuery<
+  PartitionQueryRequest,
   { readonly isKnown: boolean; readonly scopes: readonly string[] }
 > = {
   service: "partition.scopes",
@@ -53,17 +53,17 @@ export const SCOPES: LeaderQuestion<
 };
 
 /** Returns the changes since the caller's last poll, or undefined if the caller is the leader. */
-export const WATCH: LeaderQuestion<WatchRequest, WatchReply | undefined> = {
+export const WATCH_QUERY: LeaderQuery<WatchRequest, WatchReply | undefined> = {
   service: "partition.watch",
   request: watchRequestCodec,
   // Only local calls return undefined, so the codec never has to encode it.
-  answer: watchReplyCodec as LeaderQuestion<WatchRequest, WatchReply | undefined>["answer"],
-  find: async (request, { node, askedBy }) =>
+  answer: watchReplyCodec as LeaderQuery<WatchRequest, WatchReply | undefined>["answer"],
+  find: async (request, { node, callerNodeId: askedBy }) =>
     askedBy === node.nodeId ? undefined : node.watches.answer(askedBy, request),
 };
 
 /** Runs one of the inspectors. */
-export const INSPECTION: LeaderQuestion<
+export const INSPECTION_QUERY: LeaderQuery<
   InspectionRequest,
   { readonly answer: Uint8Array | undefined }
 > = {
@@ -78,18 +78,18 @@ export const INSPECTION: LeaderQuestion<
     }),
   }),
   answer: message({ answer: optional(1, bytes) }),
-  find: findInspected,
+  find: runInspector,
 };
 
-export const LEADER_QUESTIONS: readonly LeaderQuestion<Asked, unknown>[] = [
-  ATTEMPTS,
-  INSPECTION,
-  LINK,
-  PROGRESS,
-  ROWS,
-  SCOPES,
-  STREAM,
-  WATCH,
+export const LEADER_QUERIES: readonly LeaderQuery<PartitionQueryRequest, unknown>[] = [
+  ATTEMPTS_QUERY,
+  INSPECTION_QUERY,
+  LINK_QUERY,
+  PROGRESS_QUERY,
+  ROWS_QUERY,
+  SCOPES_QUERY,
+  STREAM_QUERY,
+  WATCH_QUERY,
 ];
 
-export { PROGRESS };
+export { PROGRESS_QUERY };

@@ -5,7 +5,7 @@ import type { InvocationId, InvocationResult } from "#core/model/index";
 import { invocationIdCodec } from "#core/records/model-codec";
 import { type AwaitedState, resultOfAwaited, stateOfAwaited } from "#core/state-machine/index";
 import { checkId } from "../routing/incoming-check.ts";
-import { type Asked, type LeaderQuestion, requireLeader } from "./leader-question.ts";
+import { type LeaderQuery, type PartitionQueryRequest, requireLeader } from "./leader-question.ts";
 import { type EndedWait, findEndedWait } from "./link-wait.ts";
 
 export interface LinkSubject {
@@ -29,7 +29,7 @@ export interface LinkRequest extends LinkSubject {
  * The state of a link's target. Leaders of earlier versions omit some or all of the members after
  * `createdAtMs`.
  */
-export interface LinkFacts {
+export interface LinkStatus {
   readonly state: AwaitedState;
   /** Time at which the invocation was accepted; undefined if it does not exist. */
   readonly createdAtMs: number | undefined;
@@ -42,7 +42,7 @@ export interface LinkFacts {
   readonly endedWait: EndedWait | undefined;
 }
 
-export const LINK: LeaderQuestion<Asked & LinkRequest, LinkFacts> = {
+export const LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkRequest, LinkStatus> = {
   service: "partition.link",
   request: message({
     partitionId: field(1, uint),
@@ -61,13 +61,13 @@ export const LINK: LeaderQuestion<Asked & LinkRequest, LinkFacts> = {
     isRepeat: optional(6, bool),
     endedWait: optional(7, word("left", "busy")),
   }),
-  async find(request, place) {
+  async find(request, context) {
     const { invocationId, madeAtMs, digest } = request;
-    const { processor } = place;
+    const { processor } = context;
     checkId(invocationId);
     await requireLeader(processor).confirm();
     const endedWait =
-      madeAtMs === undefined ? undefined : await findEndedWait(request, madeAtMs, place);
+      madeAtMs === undefined ? undefined : await findEndedWait(request, madeAtMs, context);
     const { state, metadata } = await processor.store.readStored((stored) => ({
       state: stateOfAwaited(stored, request),
       metadata: stored.invocations.get(invocationId)?.metadata,

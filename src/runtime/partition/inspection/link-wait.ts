@@ -19,7 +19,7 @@ import {
   type PartitionState,
   stateOfAwaited,
 } from "#core/state-machine/index";
-import type { AskedNode, AskedPlace } from "./leader-question.ts";
+import type { LeaderQueryContext, LeaderQueryNode } from "./leader-question.ts";
 
 /** `left`: the handler waits for other things, or was cancelled. `busy`: it may wait again. */
 export type EndedWait = "left" | "busy";
@@ -34,7 +34,7 @@ const EVENTS_MAX = 10_000;
 export async function findEndedWait(
   awaited: AwakeableOrPromise,
   madeAtMs: number,
-  { node, processor }: AskedPlace,
+  { node, processor }: LeaderQueryContext,
 ): Promise<EndedWait | undefined> {
   const { invocationId: id } = awaited;
   const isPending = (future: Future) =>
@@ -92,7 +92,7 @@ function readWait(state: PartitionState, awaited: AwakeableOrPromise) {
 }
 
 /** Lists what the handler has awaited before and in its latest suspensions, oldest first. */
-async function readSuspensions(node: AskedNode, partitionId: number, id: InvocationId) {
+async function readSuspensions(node: LeaderQueryNode, partitionId: number, id: InvocationId) {
   await node.flush();
   const futures: Future[] = [];
   for (const { event } of await node.tables(partitionId).latestEvents(id, EVENTS_MAX)) {

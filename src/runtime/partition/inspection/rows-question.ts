@@ -3,10 +3,10 @@ import { bool, bytes, field, message, repeated, uint } from "#base/wire-codec";
 import { ServerError } from "#core/errors/index";
 import type { KeyRange, KeyValueReader, KeyValueRow } from "#engine";
 import { partitionRange } from "#runtime/partition-store/index";
-import type { Asked, LeaderQuestion } from "./leader-question.ts";
+import type { LeaderQuery, PartitionQueryRequest } from "./leader-question.ts";
 
 /** A request for the rows in a key range. */
-export interface RowsRequest extends Asked, KeyRange {
+export interface RowsRequest extends PartitionQueryRequest, KeyRange {
   readonly rowsMax: number;
   /**
    * The node that served the previous page, and has therefore flushed; 0 for the first page. Any
@@ -29,7 +29,7 @@ const PAGE_BYTES = 256 * 1024;
 /** Rows per engine read. Kept small, so that few large rows are read past the end of a page. */
 const READ_ROWS = 32;
 
-export const ROWS: LeaderQuestion<RowsRequest, RowsPage> = {
+export const ROWS_QUERY: LeaderQuery<RowsRequest, RowsPage> = {
   service: "partition.rows",
   request: message<RowsRequest>({
     partitionId: field(1, uint),

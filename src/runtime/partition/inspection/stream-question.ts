@@ -38,9 +38,9 @@ import { isExpired } from "#core/state-machine/streams/stream-rows";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import { aborted } from "../leadership/refusals.ts";
 import { checkId } from "../routing/incoming-check.ts";
-import { type Asked, type LeaderQuestion, requireLeader } from "./leader-question.ts";
+import { type LeaderQuery, type PartitionQueryRequest, requireLeader } from "./leader-question.ts";
 
-export interface StoredRead {
+export interface StreamReadRequest {
   readonly id: InvocationId;
   readonly address: StreamAddress;
   /** Without an offset, the read begins at `edge`. */
@@ -60,18 +60,20 @@ export interface StoredRead {
 }
 
 /** Metadata of a stream that readers receive with each page. */
-export interface StreamFacts extends StreamExpiry {
+export interface StreamMetadata extends StreamExpiry {
   readonly contentType: string;
   readonly born: number;
   readonly touchedAtMs: number;
 }
 
 /** A page of a stream, with contents as they are stored (possibly encrypted). */
-export type StoredPage = ChunkPage & StreamFacts;
+export type StoredStreamPage = ChunkPage & StreamMetadata;
 
 const APPENDS_MAX = 4_096;
 
-const answerCodec: Codec<StoredPage | StreamRefusal> = union<StoredPage | StreamRefusal>({
+const answerCodec: Codec<StoredStreamPage | StreamRefusal> = union<
+  StoredStreamPage | StreamRefusal
+>({
   page: variant(1, {
     from: field(1, streamOffsetCodec),
     chunks: repeated(2, streamChunkCodec),
@@ -87,7 +89,10 @@ const answerCodec: Codec<StoredPage | StreamRefusal> = union<StoredPage | Stream
   refused: streamRefusalCase,
 });
 
-export const STREAM: LeaderQuestion<Asked & StoredRead, StoredPage | StreamRefusal> = {
+export const STREAM_QUERY: LeaderQuery<
+  PartitionQueryRequest & StreamReadRequest,
+  StoredStreamPage | StreamRefusal
+> = {
   service: "partition.stream",
   request: message({
     partitionId: field(1, uint),
@@ -118,7 +123,7 @@ export const STREAM: LeaderQuestion<Asked & StoredRead, StoredPage | StreamRefus
   },
 };
 
-export interface ReadWorld {
+export interface StreamReadContext {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly signal: AbortSignal | undefined;
@@ -130,22 +135,22 @@ export interface ReadWorld {
  */
 export async function readStream(
   store: PartitionStore,
-  request: StoredRead,
-  world: ReadWorld,
-): Promise<StoredPage | StreamRefusal> {
+  request: StreamReadRequest,
+  world: StreamReadContext,
+): Promise<StoredStreamPage | StreamRefusal> {
   const untilMs = world.clock.monotonicMs() + request.waitMs;
-  for (let asked = request; ; ) {
+  for (let current = request; ; ) {
     // Watch before reading, since the read may wait for the disk and miss an append.
     const { promise: changed, resolve } = Promise.withResolvers<void>();
     const unwatch = request.waitMs > 0 ? store.streams.watch(request.id, resolve) : undefined;
     try {
-      const read = readNow(store, asked, world.clock);
+      const read = readNow(store, current, world.clock);
       const answer = read instanceof Promise ? await read : read;
       store.reader.requireOpen();
       const leftMs = untilMs - world.clock.monotonicMs();
       if (answer.kind !== "page" || answer.chunks.length > 0 || answer.isAtEnd) return answer;
       if (leftMs <= 0) return answer;
-      asked = { ...request, offset: answer.from, born: answer.born };
+      current = { ...request, offset: answer.from, born: answer.born };
       await waitFor({ changed, end: resolve, leftMs }, world);
     } finally {
       unwatch?.();
@@ -155,7 +160,7 @@ export async function readStream(
 
 async function waitFor(
   { changed, end, leftMs }: { changed: Promise<void>; end: () => void; leftMs: number },
-  { scheduler, signal }: ReadWorld,
+  { scheduler, signal }: StreamReadContext,
 ): Promise<void> {
   if (signal?.aborted !== true) {
     const timer = scheduler.after(leftMs, end);
@@ -167,9 +172,9 @@ async function waitFor(
   if (signal?.aborted === true) throw aborted();
 }
 
-function readNow(store: PartitionStore, request: StoredRead, clock: Clock) {
+function readNow(store: PartitionStore, request: StreamReadRequest, clock: Clock) {
   const { id, address, offset, edge, view, bytesMax, position } = request;
-  const question = store.streams.reader<StoredPage | StreamRefusal>(id, (head, fetch) => {
+  const query = store.streams.reader<StoredStreamPage | StreamRefusal>(id, (head, fetch) => {
     if (head === undefined || isExpired(head, clock.nowMs())) return notFound(address);
     const { contentType, born, touchedAtMs, ttlMs, expiresAtMs } = head;
     if (born !== (request.born ?? born)) return unknownOffsetRefusal(head);
@@ -181,5 +186,5 @@ function readNow(store: PartitionStore, request: StoredRead, clock: Clock) {
     if (page.kind !== "page") return page;
     return Object.assign(page, { contentType, born, touchedAtMs, ttlMs, expiresAtMs });
   });
-  return store.readStored(question);
+  return store.readStored(query);
 }

@@ -26,15 +26,15 @@ export function registerBusyHandlers(calls: NodeCalls, invoker: NodeInvoker): vo
 /**
  * Queries other nodes for the invocations of a partition whose handlers are still running for them.
  */
-export async function askBusyHandlers(
+export async function queryBusyHandlers(
   calls: NodeCalls,
   { nodes, partitionId }: { readonly nodes: readonly number[]; readonly partitionId: number },
 ): Promise<ReadonlySet<InvocationId>> {
-  const question = encodeJson({ partitionId });
+  const request = encodeJson({ partitionId });
   const answers = nodes.map(async (nodeId): Promise<readonly InvocationId[]> => {
     const target = { nodeId, service: BUSY_SERVICE };
     try {
-      const answer = await calls.call(target, question, { timeoutMs: ANSWER_MS_MAX });
+      const answer = await calls.call(target, request, { timeoutMs: ANSWER_MS_MAX });
       return (decodeJson(answer) as { ids: InvocationId[] }).ids;
     } catch {
       return [];

@@ -10,7 +10,7 @@ const END: AttemptEvent = { kind: "end", notesCancel: true };
  * Adapts reported events to the storage format: sets the flags that it supports, and removes the
  * fields that earlier versions do not store.
  */
-export function withNotes(
+export function adaptEventsToFormat(
   reported: readonly AttemptEvent[],
   format: number,
 ): readonly AttemptEvent[] {

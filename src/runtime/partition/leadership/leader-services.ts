@@ -14,7 +14,7 @@ import type { PartitionMetrics } from "../partition-metrics.ts";
 import type { PartitionTracer } from "../partition-tracer.ts";
 import type { BackgroundPace } from "./background-pace.ts";
 import type { KnownRules } from "./known-rules.ts";
-import type { DeliveryOutcome, Handover } from "./outbox-shuffle.ts";
+import type { DeliveryAcceptance, DeliveryOutcome } from "./outbox-shuffle.ts";
 
 /** Dependencies that all partition leaders on a node share. */
 export interface LeaderServices {
@@ -54,7 +54,11 @@ export interface LeaderServices {
   readonly rules: KnownRules;
   replicaNodes(partitionId: number): readonly number[];
   /** Sends messages to the leader of another partition, on any node. */
-  deliver(partitionId: number, command: CommandOf<"deliver">, outcome: DeliveryOutcome): Handover;
+  deliver(
+    partitionId: number,
+    command: CommandOf<"deliver">,
+    outcome: DeliveryOutcome,
+  ): DeliveryAcceptance;
   /** Returns the invocations of a partition whose handlers are still running for other nodes. */
   busyElsewhere(partitionId: number): Promise<ReadonlySet<InvocationId>>;
   /** Queries the leader of any partition, without going through the log. */

@@ -33,7 +33,7 @@ export interface LeaderTask {
   start(written: Promise<void>): void;
   onEffect?(effect: Effect): void;
   /** Called when an operator has resumed more services of a paused cluster. */
-  onRelease?(): void;
+  onResume?(): void;
   /** Called when the node has new rules or a new registry. */
   onRules?(): void;
   close(): void;

@@ -31,7 +31,7 @@ function bytesOf({ message }: DeliveredMessage): number {
  * While the queue is being refilled from the table, new messages are buffered separately. They are
  * appended when the read ends, so a queue that has caught up no longer needs the table.
  */
-export class OutboxLane {
+export class OutboxQueue {
   readonly partitionId: number;
   /** True if nothing more may be sent until the outcome of the batch in flight is known. */
   isAlone = false;
@@ -89,8 +89,8 @@ export class OutboxLane {
    */
   get readFrom(): number | undefined {
     const count = this.#held.length - this.#start;
-    const hasRoom = count <= COUNT_MAX / 2 && this.#bytes <= BYTES_MAX / 2;
-    const isWanted = this.#storedCount > 0 && hasRoom && !this.#isFull;
+    const hasCapacity = count <= COUNT_MAX / 2 && this.#bytes <= BYTES_MAX / 2;
+    const isWanted = this.#storedCount > 0 && hasCapacity && !this.#isFull;
     return isWanted && this.retry === undefined ? this.#takenTo + 1 : undefined;
   }
 
@@ -216,8 +216,8 @@ export class OutboxLane {
     const isSure = count === 0 || (count < BATCH_MAX && this.#bytes + bytes <= SURE_BYTES);
     if (isSure) this.#memory.hold(bytes);
     else {
-      const hasRoom = count < COUNT_MAX && this.#bytes + bytes <= BYTES_MAX;
-      if (!hasRoom || !this.#memory.takeEvenIfOversized(bytes)) return false;
+      const hasCapacity = count < COUNT_MAX && this.#bytes + bytes <= BYTES_MAX;
+      if (!hasCapacity || !this.#memory.takeEvenIfOversized(bytes)) return false;
     }
     this.#bytes += bytes;
     return true;

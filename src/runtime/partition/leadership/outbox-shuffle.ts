@@ -3,7 +3,7 @@ import type { ByteBudget } from "#async/byte-budget";
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import type { InvocationId } from "#core/model/index";
 import { type DeliveredMessage, type OutboxMessage, receiverOf } from "#core/state-machine/index";
-import { BATCH_MAX, OutboxLane } from "./outbox-lane.ts";
+import { BATCH_MAX, OutboxQueue } from "./outbox-lane.ts";
 
 export interface OutboxShuffleOptions {
   readonly scheduler: Scheduler;
@@ -20,7 +20,7 @@ export interface OutboxShuffleOptions {
     partitionId: number,
     items: readonly DeliveredMessage[],
     outcome: DeliveryOutcome,
-  ): Handover;
+  ): DeliveryAcceptance;
   /** Called with the number of messages sent. */
   onSent(count: number): void;
   /**
@@ -45,7 +45,7 @@ export interface DeliveryOutcome {
  * - `alone`: the next batch must wait until the outcome of this batch is known.
  * - `refused`: delivery is not possible now.
  */
-export type Handover = "ordered" | "alone" | "refused";
+export type DeliveryAcceptance = "ordered" | "alone" | "refused";
 
 const BACKOFF = { firstMs: 20, maxMs: 500 };
 /** Acknowledged messages are deleted in batches of this many, or after `TRUNCATE_DELAY_MS`. */
@@ -56,13 +56,13 @@ const TRUNCATE_DELAY_MS = 1_000;
  * Sends a partition's outbox to each receiving partition in order, and resends when a receiver
  * loses its leader. Receivers drop duplicates by sequence number. The numbers may have gaps.
  *
- * Each receiver has an `OutboxLane` with its next messages. Further messages are read from the
+ * Each receiver has an `OutboxQueue` with its next messages. Further messages are read from the
  * table when there is space, so a stalled receiver costs little memory and delays no other
  * receiver.
  */
 export class OutboxShuffle {
   readonly #options: OutboxShuffleOptions;
-  readonly #lanes = new Map<number, OutboxLane>();
+  readonly #queues = new Map<number, OutboxQueue>();
   /** Sequence number of the last message in the outbox, for any receiver. */
   #last = 0;
   #truncatedTo = 0;
@@ -97,31 +97,31 @@ export class OutboxShuffle {
   close(): void {
     this.#isClosed = true;
     this.#truncation?.cancel();
-    for (const lane of this.#lanes.values()) lane.close();
+    for (const queue of this.#queues.values()) queue.close();
   }
 
   /** Queues a message that was just stored. `flush` sends it. */
   add(sequence: number, message: OutboxMessage): void {
     this.#last = sequence;
-    this.#laneOf(message).add({ sequence, message });
+    this.#queueOf(message).add({ sequence, message });
   }
 
   /** Sends what was added. */
   flush(): void {
-    for (const lane of this.#lanes.values()) this.#pump(lane);
+    for (const queue of this.#queues.values()) this.#pump(queue);
   }
 
   /** Messages that were sent and that the receiver has not applied yet. */
   get inFlightCount(): number {
     let count = 0;
-    for (const { inFlightCount } of this.#lanes.values()) count += inFlightCount;
+    for (const { inFlightCount } of this.#queues.values()) count += inFlightCount;
     return count;
   }
 
   /** Messages that were not sent yet. */
   get waitingCount(): number {
     let count = 0;
-    for (const { waitingCount } of this.#lanes.values()) count += waitingCount;
+    for (const { waitingCount } of this.#queues.values()) count += waitingCount;
     return count;
   }
 
@@ -129,23 +129,23 @@ export class OutboxShuffle {
    * Retries a receiver immediately instead of after its backoff, because it may have a leader now.
    */
   retryNow(partitionId: number): void {
-    const lane = this.#lanes.get(partitionId);
-    if (lane?.retry === undefined) return;
-    lane.retry.cancel();
-    lane.retry = undefined;
-    lane.retryCount = 0;
-    this.#pump(lane);
+    const queue = this.#queues.get(partitionId);
+    if (queue?.retry === undefined) return;
+    queue.retry.cancel();
+    queue.retry = undefined;
+    queue.retryCount = 0;
+    this.#pump(queue);
   }
 
-  #laneOf(message: OutboxMessage): OutboxLane {
+  #queueOf(message: OutboxMessage): OutboxQueue {
     const partitionId = this.#options.partitionOf(receiverOf(message));
-    let lane = this.#lanes.get(partitionId);
-    if (lane === undefined) {
-      lane = new OutboxLane(partitionId, this.#options.memory);
-      if (this.#isStarting) lane.startReading();
-      this.#lanes.set(partitionId, lane);
+    let queue = this.#queues.get(partitionId);
+    if (queue === undefined) {
+      queue = new OutboxQueue(partitionId, this.#options.memory);
+      if (this.#isStarting) queue.startReading();
+      this.#queues.set(partitionId, queue);
     }
-    return lane;
+    return queue;
   }
 
   // --- reading the table ----------------------------------------------------------------------
@@ -154,10 +154,10 @@ export class OutboxShuffle {
   #readMore(): void {
     if (this.#isReading || this.#isClosed) return;
     let from = Number.POSITIVE_INFINITY;
-    for (const lane of this.#lanes.values()) {
-      const { readFrom } = lane;
+    for (const queue of this.#queues.values()) {
+      const { readFrom } = queue;
       if (readFrom === undefined) continue;
-      lane.startReading();
+      queue.startReading();
       from = Math.min(from, readFrom);
     }
     if (from <= this.#last) this.#read(from, this.#options.flush());
@@ -178,17 +178,17 @@ export class OutboxShuffle {
   async #readTo(from: number, last: number): Promise<void> {
     for await (const item of this.#options.stored(from)) {
       if (this.#isClosed || item.sequence > last) return;
-      const lane = this.#laneOf(item.message);
-      const wasReading = lane.isReading;
-      lane.read(item, this.#isStarting);
-      const isFull = wasReading && !lane.isReading;
-      if (isFull || lane.readyCount >= BATCH_MAX) this.#pump(lane);
+      const queue = this.#queueOf(item.message);
+      const wasReading = queue.isReading;
+      queue.read(item, this.#isStarting);
+      const isFull = wasReading && !queue.isReading;
+      if (isFull || queue.readyCount >= BATCH_MAX) this.#pump(queue);
       if (isFull && !this.#isStarting && !this.#isAnyReading()) return;
     }
   }
 
   #isAnyReading(): boolean {
-    for (const { isReading } of this.#lanes.values()) if (isReading) return true;
+    for (const { isReading } of this.#queues.values()) if (isReading) return true;
     return false;
   }
 
@@ -196,9 +196,9 @@ export class OutboxShuffle {
     if (this.#isClosed) return;
     this.#isReading = false;
     this.#isStarting = false;
-    for (const lane of this.#lanes.values()) {
-      lane.finishReading();
-      this.#pump(lane);
+    for (const queue of this.#queues.values()) {
+      queue.finishReading();
+      this.#pump(queue);
     }
     if (this.#arrivedTo() > this.#truncatedTo) this.#truncateLater();
     this.#readMore();
@@ -206,55 +206,55 @@ export class OutboxShuffle {
 
   // --- sending --------------------------------------------------------------------------------
 
-  #pump(lane: OutboxLane): void {
-    while (lane.readyCount > 0) {
-      if (lane.retry !== undefined || lane.isAlone || this.#isClosed) return;
+  #pump(queue: OutboxQueue): void {
+    while (queue.readyCount > 0) {
+      if (queue.retry !== undefined || queue.isAlone || this.#isClosed) return;
       // Mark the batch as in flight before delivering it, since the outcome may be reported
       // synchronously.
-      const items = lane.nextBatch();
-      const { round } = lane;
+      const items = queue.nextBatch();
+      const { round } = queue;
       this.#options.onSent(items.length);
-      const handover = this.#options.deliver(lane.partitionId, items, {
+      const handover = this.#options.deliver(queue.partitionId, items, {
         onApplied: (cut) => {
           if (cut !== undefined) this.#cut = Math.max(cut, this.#cut ?? 0);
-          this.#acknowledge(lane, items, round);
+          this.#acknowledge(queue, items, round);
         },
-        onLost: () => this.#lose(lane, round),
+        onLost: () => this.#lose(queue, round),
       });
-      if (handover === "refused") this.#lose(lane, round);
-      else if (handover === "alone" && lane.round === round && lane.inFlightCount > 0) {
-        lane.isAlone = true;
+      if (handover === "refused") this.#lose(queue, round);
+      else if (handover === "alone" && queue.round === round && queue.inFlightCount > 0) {
+        queue.isAlone = true;
       }
     }
   }
 
   /** Marks everything in flight as unsent, because no message may overtake a lost message. */
-  #lose(lane: OutboxLane, round: number): void {
-    if (this.#isClosed || lane.round !== round) return;
-    lane.round++;
-    lane.takeBack();
-    lane.isAlone = false;
-    if (lane.retry === undefined) this.#retryLater(lane);
+  #lose(queue: OutboxQueue, round: number): void {
+    if (this.#isClosed || queue.round !== round) return;
+    queue.round++;
+    queue.takeBack();
+    queue.isAlone = false;
+    if (queue.retry === undefined) this.#retryLater(queue);
   }
 
-  #retryLater(lane: OutboxLane): void {
-    const delayMs = backoffMs(BACKOFF, lane.retryCount++);
-    lane.retry = this.#options.scheduler.after(delayMs, () => {
-      lane.retry = undefined;
-      this.#pump(lane);
+  #retryLater(queue: OutboxQueue): void {
+    const delayMs = backoffMs(BACKOFF, queue.retryCount++);
+    queue.retry = this.#options.scheduler.after(delayMs, () => {
+      queue.retry = undefined;
+      this.#pump(queue);
     });
   }
 
-  #acknowledge(lane: OutboxLane, items: readonly DeliveredMessage[], round: number): void {
-    if (this.#isClosed || lane.round !== round) return;
-    lane.arrived(items.at(-1)?.sequence ?? 0);
-    lane.retryCount = 0;
+  #acknowledge(queue: OutboxQueue, items: readonly DeliveredMessage[], round: number): void {
+    if (this.#isClosed || queue.round !== round) return;
+    queue.arrived(items.at(-1)?.sequence ?? 0);
+    queue.retryCount = 0;
     const arrived = this.#arrivedTo() - this.#truncatedTo;
     if (arrived >= TRUNCATE_COUNT) this.#truncate();
     else if (arrived > 0) this.#truncateLater();
-    if (lane.isAlone) {
-      lane.isAlone = false;
-      this.#pump(lane);
+    if (queue.isAlone) {
+      queue.isAlone = false;
+      this.#pump(queue);
     }
     this.#readMore();
   }
@@ -263,7 +263,7 @@ export class OutboxShuffle {
   #arrivedTo(): number {
     if (this.#isStarting) return this.#truncatedTo;
     let end = this.#last + 1;
-    for (const { firstOpen } of this.#lanes.values()) end = Math.min(end, firstOpen ?? end);
+    for (const { firstOpen } of this.#queues.values()) end = Math.min(end, firstOpen ?? end);
     return end - 1;
   }
 

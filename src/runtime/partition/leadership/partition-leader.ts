@@ -33,12 +33,12 @@ import type { PartitionReply, PartitionRequest } from "../client.ts";
 import type { DigestVerdict } from "../digest/compare-digests.ts";
 import { type BuiltCommand, buildCommand, type LoggedRequest } from "../rpc/build-command.ts";
 import { submitSignal } from "../rpc/encrypt-request.ts";
-import { findAnswer } from "../rpc/find-answer.ts";
+import { readReply } from "../rpc/find-answer.ts";
 import { encryptRequest } from "../rpc/request-kinds.ts";
 import { attemptInput, decryptedInput, NO_SCOPE } from "./attempt-input.ts";
 import { decryptEffect } from "./decrypt-effect.ts";
 import type { DigestCheck } from "./digest-check.ts";
-import { withNotes } from "./event-notes.ts";
+import { adaptEventsToFormat } from "./event-notes.ts";
 import type { LeaderServices } from "./leader-services.ts";
 import type { LeaderStatistics } from "./leader-statistics.ts";
 import type { LeaderTask, TaskContext } from "./leader-task.ts";
@@ -60,11 +60,11 @@ import { streamTask } from "./tasks/stream-task.ts";
 import { TicketRepairTask } from "./tasks/ticket-repair-task.ts";
 import { TimerTask } from "./tasks/timer-task.ts";
 import { WindowReviewTask } from "./tasks/window-review-task.ts";
-import { tellInvoker } from "./tell-invoker.ts";
-import { findInTheWay } from "./wanted-slots.ts";
+import { dispatchToInvoker } from "./tell-invoker.ts";
+import { findHoldersToSuspend } from "./wanted-slots.ts";
 
 /** The caller of a request that needs a record. */
-interface Asker {
+interface RequestSource {
   readonly deduplicationId: string | undefined;
   readonly caller: Caller | undefined;
   /** If the outcome is still unknown after this time, the leader replies `accepted`. */
@@ -107,18 +107,18 @@ export class PartitionLeader implements InvokerHost {
   readonly #outbox: OutboxShuffle;
   readonly #digestCheck: DigestCheck;
   /** Reports, messages and large requests that wait for space in the log. */
-  readonly #room = new ProposalBacklog();
+  readonly #backlog = new ProposalBacklog();
   /** Undefined unless the cluster is paused. */
   #hold: PausedServices | undefined;
   readonly #unusedGrants = new UnusedGrants();
   readonly #recovered = Promise.withResolvers<void>();
   #isClosed = false;
   // These are passed to `buildCommand` for every request, so they are created only once.
-  readonly #read: PartitionStore["read"] = (question) => this.#options.store.read(question);
+  readonly #read: PartitionStore["read"] = (query) => this.#options.store.read(query);
   readonly #triggers = { lastMs: 0 };
   readonly #isReplicated = () => this.#options.services.replicaNodes(this.partitionId).length > 1;
   readonly #isInStep = (id: InvocationId) =>
-    this.#room.holds(id) || this.#options.services.invoker.isInStep(id);
+    this.#backlog.holds(id) || this.#options.services.invoker.isInStep(id);
 
   constructor(options: LeaderOptions) {
     this.#options = options;
@@ -182,8 +182,8 @@ export class PartitionLeader implements InvokerHost {
   }
 
   /** Schedules that fail to make their calls, by name. */
-  get scheduleTroubles(): ReadonlyMap<string, ScheduleProblem> {
-    return this.#schedules.troubles.byName;
+  get scheduleProblems(): ReadonlyMap<string, ScheduleProblem> {
+    return this.#schedules.problems.byName;
   }
 
   /** Returns the services whose objects are waiting for expiry handlers that do not finish. */
@@ -205,7 +205,7 @@ export class PartitionLeader implements InvokerHost {
     if (this.#isClosed) return;
     const before = this.#hold;
     this.#hold = holdOf(this.#options);
-    for (const task of this.#tasks) task.onRelease?.();
+    for (const task of this.#tasks) task.onResume?.();
     if (before === undefined) return;
     this.#startAttempts(before.released).catch((error: unknown) => this.#fail(error));
   }
@@ -213,7 +213,7 @@ export class PartitionLeader implements InvokerHost {
   close(): void {
     this.#isClosed = true;
     for (const task of this.#tasks) task.close();
-    this.#room.clear();
+    this.#backlog.clear();
     this.#options.services.invoker.abortAll(this);
     this.#replies.rejectAll();
   }
@@ -228,7 +228,7 @@ export class PartitionLeader implements InvokerHost {
 
   /** Called when the log accepts proposals again. Retries the proposals that it refused. */
   onCapacity(): void {
-    this.#room.retry();
+    this.#backlog.retry();
   }
 
   /** Proposes messages from another partition's outbox, in the order in which they arrive. */
@@ -291,7 +291,7 @@ export class PartitionLeader implements InvokerHost {
   ): Promise<PartitionReply> {
     const { services, store } = this.#options;
     if (request.kind === "get-invocation-output" || request.kind === "peek-promise") {
-      const read = () => store.read((state) => findAnswer(state, request));
+      const read = () => store.read((state) => readReply(state, request));
       return Promise.resolve(this.#options.confirm()?.then(read) ?? read());
     }
     const encryption = services.encryption?.();
@@ -329,14 +329,15 @@ export class PartitionLeader implements InvokerHost {
     });
     const waitMs = request.kind === "patch-state" ? request.waitMs : undefined;
     const from = { deduplicationId, caller, waitMs };
-    if (command instanceof Promise) return command.then((built) => this.#ask(built, from));
-    return this.#ask(command, from);
+    if (command instanceof Promise)
+      return command.then((built) => this.#proposeRequest(built, from));
+    return this.#proposeRequest(command, from);
   }
 
   // --- InvokerHost ----------------------------------------------------------------------------
 
   readInput(invocationId: InvocationId): AttemptInput | Promise<AttemptInput> {
-    this.#tellChange(invocationId);
+    this.#notifyChange(invocationId);
     const { store, services } = this.#options;
     const encryption = services.encryption?.();
     const input =
@@ -378,7 +379,7 @@ export class PartitionLeader implements InvokerHost {
   }
 
   findInTheWay(ids: readonly InvocationId[]): Promise<ReadonlySet<InvocationId>> {
-    return findInTheWay(this.#options, ids).catch((error: unknown) => {
+    return findHoldersToSuspend(this.#options, ids).catch((error: unknown) => {
       // As a fallback, the handlers suspend after their inactivity timeout.
       if (!this.#isClosed) this.#options.logger.warn("Limits could not be asked", { error });
       return new Set();
@@ -394,15 +395,15 @@ export class PartitionLeader implements InvokerHost {
   }
 
   onAwaiting(invocationId: InvocationId): void {
-    this.#tellChange(invocationId);
+    this.#notifyChange(invocationId);
   }
 
   /**
    * Notifies change readers directly, because no record is written when an attempt starts or waits.
    */
-  #tellChange(invocationId: InvocationId): void {
+  #notifyChange(invocationId: InvocationId): void {
     const { changes } = this.#options.services;
-    if (changes.isWatched) changes.tell([invocationId], true);
+    if (changes.isWatched) changes.notify([invocationId], true);
   }
 
   readState(target: InvocationTarget, selection: StateSelection): EagerState | Promise<EagerState> {
@@ -418,10 +419,13 @@ export class PartitionLeader implements InvokerHost {
     owner: ContentOwner = NO_SCOPE,
   ): void {
     const { invoker, format, encryption } = this.#options.services;
-    const events = withNotes(encryption?.()?.events(reported, owner) ?? reported, format());
+    const events = adaptEventsToFormat(
+      encryption?.()?.events(reported, owner) ?? reported,
+      format(),
+    );
     const command = { kind: "attempt-event", invocationId, token, events } as const;
     const onApplied = () => invoker.reportApplied(invocationId, token);
-    if (!this.#room.holds(invocationId) && this.#propose(command, onApplied)) return;
+    if (!this.#backlog.holds(invocationId) && this.#propose(command, onApplied)) return;
     // Apply backpressure: the invoker reads less from deployments while many bytes of reports wait.
     const bytes = payloadBytesOf(command);
     invoker.holdReports(bytes);
@@ -431,12 +435,15 @@ export class PartitionLeader implements InvokerHost {
       return isProposed;
     };
     const drop = () => invoker.releaseReports(bytes);
-    this.#room.push({ sender: invocationId, bytes, propose, drop });
+    this.#backlog.push({ sender: invocationId, bytes, propose, drop });
   }
 
   // --- internals ------------------------------------------------------------------------------
 
-  #ask(command: BuiltCommand, { deduplicationId, caller, waitMs }: Asker): Promise<PartitionReply> {
+  #proposeRequest(
+    command: BuiltCommand,
+    { deduplicationId, caller, waitMs }: RequestSource,
+  ): Promise<PartitionReply> {
     // Leadership may have ended while the command was built, and a later leader would not know
     // about this caller.
     if (this.#isClosed) return Promise.reject(this.#refusalOf("not-leader"));
@@ -449,12 +456,12 @@ export class PartitionLeader implements InvokerHost {
       return this.#options.confirm()?.then(() => reply) ?? Promise.resolve(reply);
     }
     const { requestId, reply } = this.#replies.register();
-    const asked = command({ requestId, deduplicationId });
+    const requested = command({ requestId, deduplicationId });
     const onApplied = waitMs === undefined ? undefined : () => this.#acceptAfter(waitMs, requestId);
-    const result = this.#options.propose(asked, onApplied);
+    const result = this.#options.propose(requested, onApplied);
     const isTaken =
       result === "accepted" ||
-      (result === "overloaded" && this.#waitForRoom(asked, requestId, onApplied));
+      (result === "overloaded" && this.#waitForCapacity(requested, requestId, onApplied));
     if (isTaken) {
       caller?.onAbandoned(() => this.#replies.refuse(requestId, aborted()));
       return reply;
@@ -474,10 +481,10 @@ export class PartitionLeader implements InvokerHost {
    * Queues a large request while other large values fill the log's buffer. Returns false if too
    * much is queued, or if the request is small: the log refuses those only when there are too many.
    */
-  #waitForRoom(asked: Command, requestId: RequestId, onApplied?: () => void): boolean {
+  #waitForCapacity(requested: Command, requestId: RequestId, onApplied?: () => void): boolean {
     const { waitingRequests } = this.#options.services;
     // Clear `isFresh`: a retry of this request may reach the log while this copy waits.
-    const command = asked.kind === "invoke" ? { ...asked, isFresh: undefined } : asked;
+    const command = requested.kind === "invoke" ? { ...requested, isFresh: undefined } : requested;
     const bytes = payloadBytesOf(command);
     if (bytes <= LARGE_BYTES || !waitingRequests.takeEvenIfOversized(bytes)) return false;
     const propose = () => {
@@ -488,7 +495,7 @@ export class PartitionLeader implements InvokerHost {
       return true;
     };
     const drop = () => waitingRequests.release(bytes);
-    this.#room.push({ sender: `request ${requestId.sequence}`, bytes, propose, drop });
+    this.#backlog.push({ sender: `request ${requestId.sequence}`, bytes, propose, drop });
     return true;
   }
 
@@ -506,8 +513,8 @@ export class PartitionLeader implements InvokerHost {
     propose: () => boolean,
     drop?: () => void,
   ): void {
-    if (!this.#room.holds(sender) && propose()) return;
-    this.#room.push({ sender, bytes: payloadBytesOf(command), propose, ...(drop && { drop }) });
+    if (!this.#backlog.holds(sender) && propose()) return;
+    this.#backlog.push({ sender, bytes: payloadBytesOf(command), propose, ...(drop && { drop }) });
   }
 
   /**
@@ -536,7 +543,8 @@ export class PartitionLeader implements InvokerHost {
 
   #carryOut(effect: Effect): void {
     if (effect.kind === "reply") this.#replies.answer(effect.requestId, effect.reply);
-    else if ("invocationId" in effect) tellInvoker(this.#options.services.invoker, this, effect);
+    else if ("invocationId" in effect)
+      dispatchToInvoker(this.#options.services.invoker, this, effect);
     else assertPresent(this.#taskOfEffect.get(effect.kind), "a task takes it").onEffect?.(effect);
   }
 

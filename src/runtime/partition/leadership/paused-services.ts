@@ -2,7 +2,7 @@ import type { InvocationId, LimitGrant } from "#core/model/index";
 import type { Effect, PartitionState, RetentionExpiry, Timer } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { PartitionRequest } from "../client.ts";
-import { kindOf } from "../rpc/request-kinds.ts";
+import { requestKindOf } from "../rpc/request-kinds.ts";
 import { pausedRefusal } from "./refusals.ts";
 
 /**
@@ -24,7 +24,7 @@ export class PausedServices {
 
   /** Rejects with `CLUSTER_PAUSED` if this is a call, a signal or a wait for a held service. */
   async admit(request: PartitionRequest): Promise<void> {
-    const kind = kindOf(request);
+    const kind = requestKindOf(request);
     const owner = kind.owner(request);
     if (!kind.isHeld || owner === "cluster") return;
     const service =

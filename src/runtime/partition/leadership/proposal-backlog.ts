@@ -20,7 +20,7 @@ export const LARGE_BYTES = 64 * 1024;
  * whose next proposal is large wait in a separate rotation.
  */
 export class ProposalBacklog {
-  readonly #lines = new Map<string, WaitingProposal[]>();
+  readonly #queues = new Map<string, WaitingProposal[]>();
   /** Senders in round-robin order, split by the size of their next proposal. */
   readonly #small = new Set<string>();
   readonly #large = new Set<string>();
@@ -32,18 +32,18 @@ export class ProposalBacklog {
 
   /** True if the sender has queued proposals, behind which its later proposals must queue. */
   holds(sender: string): boolean {
-    return this.#count > 0 && this.#lines.has(sender);
+    return this.#count > 0 && this.#queues.has(sender);
   }
 
   push(proposal: WaitingProposal): void {
     const { sender } = proposal;
     this.#count++;
-    const line = this.#lines.get(sender);
-    if (line !== undefined) {
-      line.push(proposal);
+    const queue = this.#queues.get(sender);
+    if (queue !== undefined) {
+      queue.push(proposal);
       return;
     }
-    this.#lines.set(sender, [proposal]);
+    this.#queues.set(sender, [proposal]);
     this.#queue(sender, proposal);
   }
 
@@ -51,13 +51,13 @@ export class ProposalBacklog {
   retry(): void {
     for (const turns of [this.#small, this.#large]) {
       for (const sender of turns) {
-        const line = this.#lines.get(sender) ?? [];
-        if (line[0]?.propose() === false) break;
+        const queue = this.#queues.get(sender) ?? [];
+        if (queue[0]?.propose() === false) break;
         turns.delete(sender);
-        line.shift();
+        queue.shift();
         this.#count--;
-        const [next] = line;
-        if (next === undefined) this.#lines.delete(sender);
+        const [next] = queue;
+        if (next === undefined) this.#queues.delete(sender);
         else this.#queue(sender, next);
       }
     }
@@ -65,12 +65,12 @@ export class ProposalBacklog {
 
   /** Drops all proposals. Called when leadership ends. */
   clear(): void {
-    const lines = [...this.#lines.values()];
-    this.#lines.clear();
+    const queues = [...this.#queues.values()];
+    this.#queues.clear();
     this.#small.clear();
     this.#large.clear();
     this.#count = 0;
-    for (const line of lines) for (const proposal of line) proposal.drop?.();
+    for (const queue of queues) for (const proposal of queue) proposal.drop?.();
   }
 
   /** Puts a sender at the end of the rotation for small or for large proposals. */

@@ -6,14 +6,14 @@ import type { LeaderServices } from "./leader-services.ts";
 import type { UnusedGrants } from "./paused-services.ts";
 
 /** Poll interval for handlers that an earlier leader left running. They get five seconds to end. */
-const BUSY_LOOK_MS = 50;
-const BUSY_LOOKS_MAX = 120;
+const BUSY_POLL_MS = 50;
+const BUSY_POLLS_MAX = 120;
 /**
  * Stored invocations are read in pages of this size. While the invoker is full, the pause between
- * checks is at least `ROOM_LOOK_MS`.
+ * checks is at least `CAPACITY_POLL_MS`.
  */
 const PAGE_ROWS = 256;
-const ROOM_LOOK_MS = 100;
+const CAPACITY_POLL_MS = 100;
 /**
  * A pass also reads invocations whose queues are full, and has to put them back. To limit that
  * cost, the next pass waits 1 ms for every this many.
@@ -54,7 +54,7 @@ export async function drainStoredQueues(recovery: AttemptRecovery): Promise<void
   const { services, store, leader, isClosed } = recovery;
   const { invoker, scheduler, random } = services;
   // Add jitter. Otherwise the same partition would always come first and take all the capacity.
-  const pause = () => sleep(scheduler, ROOM_LOOK_MS + random.nextBelow(ROOM_LOOK_MS));
+  const pause = () => sleep(scheduler, CAPACITY_POLL_MS + random.nextBelow(CAPACITY_POLL_MS));
   let putBack = 0;
   do {
     await pause();
@@ -87,9 +87,9 @@ async function recoverWhenIdle(
 ): Promise<void> {
   const { services, leader } = recovery;
   let waiting = ids;
-  for (let look = 1; waiting.length > 0 && !recovery.isClosed(); look++) {
-    await sleep(services.scheduler, BUSY_LOOK_MS);
-    const isLast = look >= BUSY_LOOKS_MAX;
+  for (let poll = 1; waiting.length > 0 && !recovery.isClosed(); poll++) {
+    await sleep(services.scheduler, BUSY_POLL_MS);
+    const isLast = poll >= BUSY_POLLS_MAX;
     const busy = isLast ? new Set() : await services.busyElsewhere(leader.partitionId);
     for (const id of waiting) if (!busy.has(id)) await recoverAttempt(recovery, id);
     waiting = waiting.filter((id) => busy.has(id));

@@ -35,7 +35,7 @@ export interface ScheduleRunnerOptions {
  */
 const TURNS_MAX = 16;
 /** Most records in flight. While one record is being committed, the next is prepared. */
-const LANES_MAX = 2;
+const WORKERS_MAX = 2;
 const PAYLOAD_BYTES_MAX = 1024 * 1024;
 const RETRY_DELAY_MS = 20;
 const NO_PLAN = { firings: [], missed: undefined, next: undefined, backfill: undefined };
@@ -48,7 +48,7 @@ export class ScheduleRunner {
   readonly #options: ScheduleRunnerOptions;
   /** Due schedules that are in no record yet, with their due times, in order. */
   readonly #due = new Map<InvocationId, number>();
-  #laneCount = 0;
+  #workerCount = 0;
   #isClosed = false;
 
   constructor(options: ScheduleRunnerOptions) {
@@ -62,18 +62,18 @@ export class ScheduleRunner {
   /** Queues the schedules whose timers have fired. */
   run(timers: readonly (Timer & { readonly kind: "schedule" })[]): void {
     for (const { scheduleId, timeMs } of timers) this.#due.set(scheduleId, timeMs);
-    const lanes = Math.min(LANES_MAX, Math.ceil(this.#due.size / TURNS_MAX));
-    while (this.#laneCount < lanes) {
-      this.#laneCount++;
-      this.#runLane().catch((error: unknown) => this.#options.onError(error));
+    const workers = Math.min(WORKERS_MAX, Math.ceil(this.#due.size / TURNS_MAX));
+    while (this.#workerCount < workers) {
+      this.#workerCount++;
+      this.#runWorker().catch((error: unknown) => this.#options.onError(error));
     }
   }
 
-  async #runLane(): Promise<void> {
+  async #runWorker(): Promise<void> {
     try {
       await this.#runAll();
     } finally {
-      this.#laneCount--;
+      this.#workerCount--;
     }
   }
 
@@ -117,7 +117,7 @@ export class ScheduleRunner {
       const wakeMs = status && wakeTimeOf(status);
       // A schedule that was changed meanwhile has set a new timer.
       if (status === undefined || wakeMs === undefined || wakeMs > nowMs) continue;
-      turns.push({ scheduleId: id, wakeMs, ...planTurn(status, nowMs, sources) });
+      turns.push({ scheduleId: id, wakeMs, ...planScheduleTurn(status, nowMs, sources) });
       bytes += status.definition.call.payload.length;
     }
     return turns;
@@ -125,7 +125,7 @@ export class ScheduleRunner {
 }
 
 /** Decides what a due schedule does, and resolves the call that it may start. */
-export function planTurn(
+export function planScheduleTurn(
   status: ScheduleStatus,
   nowMs: number,
   sources: CalleeSources,

@@ -5,23 +5,23 @@ import type { PartitionTables } from "#runtime/partition-store/index";
 const NAMES_MAX = 100;
 
 /** Tracks the schedules that fail to make their calls, to report them to operators. */
-export class ScheduleTroubles {
-  readonly #troubles = new Map<string, ScheduleProblem>();
+export class ScheduleProblems {
+  readonly #problems = new Map<string, ScheduleProblem>();
 
   get byName(): ReadonlyMap<string, ScheduleProblem> {
-    return this.#troubles;
+    return this.#problems;
   }
 
-  note(name: string, trouble: ScheduleProblem | undefined): void {
-    this.#troubles.delete(name);
-    if (trouble !== undefined && this.#troubles.size < NAMES_MAX) this.#troubles.set(name, trouble);
+  note(name: string, problem: ScheduleProblem | undefined): void {
+    this.#problems.delete(name);
+    if (problem !== undefined && this.#problems.size < NAMES_MAX) this.#problems.set(name, problem);
   }
 
   /** Reads from the tables the problems that began under an earlier leader. */
   async read(tables: PartitionTables): Promise<void> {
     for await (const status of tables.schedules()) {
-      const trouble = scheduleProblemOf(status);
-      if (trouble !== undefined) this.note(status.definition.name, trouble);
+      const problem = scheduleProblemOf(status);
+      if (problem !== undefined) this.note(status.definition.name, problem);
     }
   }
 }

@@ -6,7 +6,7 @@ import type { InvokerHost, NodeInvoker } from "#runtime/invoker/index";
 type AttemptEffect = Extract<Effect, { readonly invocationId: unknown }>;
 
 /** Passes an effect on to the invoker, which runs attempts for `leader`. */
-export function tellInvoker(
+export function dispatchToInvoker(
   invoker: NodeInvoker,
   leader: InvokerHost,
   effect: AttemptEffect,

@@ -19,7 +19,7 @@ import { completionsOf, type OpenCall, OpenCallSearch } from "../lost-waits/open
 /**
  * A request for wait edges. Nodes of different versions exchange it, so fields may only be added.
  */
-export interface EdgesRequest {
+export interface WaitEdgesRequest {
   /** Ids of invocations or groups. */
   readonly ids: readonly InvocationId[];
   /** A random number that selects which part of an overlong list is used. */
@@ -52,7 +52,7 @@ const openCalls = new WeakMap<InvocationStatus, readonly OpenCall[]>();
  * the bounds above.
  */
 export const inspectWaitEdges: Inspector = async ({ readStored, attemptOf }, request) => {
-  const { ids, offset } = request as EdgesRequest;
+  const { ids, offset } = request as WaitEdgesRequest;
   const budget = { entries: ENTRIES_MAX };
   const answer: WaitEdges[] = [];
   // Read sequentially, so that only one journal is loaded at a time.

@@ -10,9 +10,9 @@
 import { decodeJson } from "#base/json-bytes";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
-import { askGrants } from "../limit-usage/holder-questions.ts";
+import { queryGrants } from "../limit-usage/holder-questions.ts";
 import type { LeaderServices } from "./leader-services.ts";
-import { type EdgesRequest, rotate, type WaitEdges } from "./wait-edges.ts";
+import { rotate, type WaitEdges, type WaitEdgesRequest } from "./wait-edges.ts";
 
 export const WAIT_EDGES = "limits.wait-edges";
 
@@ -32,7 +32,10 @@ const SEARCH_MS_MAX = 1_000;
  */
 const ANSWER_MS_MAX = 200;
 
-export type Asker = Pick<LeaderServices, "inspect" | "partitionOf" | "clock" | "random">;
+export type WaitSearchServices = Pick<
+  LeaderServices,
+  "inspect" | "partitionOf" | "clock" | "random"
+>;
 
 export class WaitGraph {
   readonly #permitWaiters = new Set<InvocationId>();
@@ -44,27 +47,35 @@ export class WaitGraph {
   readonly #holdersOf = new Map<string, readonly InvocationId[]>();
   readonly #dependents = new Map<string, ReadonlySet<InvocationId>>();
 
-  static async search(asker: Asker, roots: readonly InvocationId[], isDeep = false) {
+  static async search(
+    services: WaitSearchServices,
+    roots: readonly InvocationId[],
+    isDeep = false,
+  ) {
     const graph = new WaitGraph();
-    const endMs = asker.clock.monotonicMs() + SEARCH_MS_MAX;
+    const endMs = services.clock.monotonicMs() + SEARCH_MS_MAX;
     const seen = new Set<InvocationId>();
     let unseen = roots;
     for (let depth = 0; depth < DEPTH_MAX && unseen.length > 0; depth++) {
-      const offset = asker.random.nextBelow(2 ** 30);
-      const asked = rotate(unseen, offset).slice(0, WIDTH_MAX);
-      for (const id of asked) seen.add(id);
+      const offset = services.random.nextBelow(2 ** 30);
+      const batch = rotate(unseen, offset).slice(0, WIDTH_MAX);
+      for (const id of batch) seen.add(id);
       const answers = Array.from(
-        Map.groupBy(asked, (id) => asker.partitionOf(id)),
+        Map.groupBy(batch, (id) => services.partitionOf(id)),
         ([partitionId, ids]) => {
-          const request: EdgesRequest = { ids, offset };
-          return askLeader<WaitEdges>(asker, { partitionId, name: WAIT_EDGES, request });
+          const request: WaitEdgesRequest = { ids, offset };
+          return queryLeaderForList<WaitEdges>(services, {
+            partitionId,
+            name: WAIT_EDGES,
+            request,
+          });
         },
       );
       const found = (await Promise.all(answers)).flat();
       for (const edges of found) graph.#add(edges);
-      if (asker.clock.monotonicMs() > endMs) break;
+      if (services.clock.monotonicMs() > endMs) break;
       const next = found.flatMap((edges) => edges.next);
-      const holders = isDeep ? await graph.#findHolders(asker, offset) : [];
+      const holders = isDeep ? await graph.#findHolders(services, offset) : [];
       unseen = [...new Set([...next, ...holders])].filter((id) => !seen.has(id));
     }
     return graph;
@@ -103,11 +114,14 @@ export class WaitGraph {
     return dependents.has(id);
   }
 
-  async #findHolders(asker: Asker, offset: number): Promise<readonly InvocationId[]> {
+  async #findHolders(
+    services: WaitSearchServices,
+    offset: number,
+  ): Promise<readonly InvocationId[]> {
     const unknown = this.levels.filter((level) => !this.#holdersOf.has(level));
     const levels = rotate(unknown, offset).slice(0, LEVELS_MAX);
     const query = { levels, grantsMax: HOLDERS_MAX, onlyFull: true };
-    const full = await askGrants(asker, query).catch((error: unknown) => {
+    const full = await queryGrants(services, query).catch((error: unknown) => {
       if (error instanceof ServerError) return undefined;
       throw error;
     });
@@ -132,12 +146,12 @@ function append<Key>(lists: Map<Key, InvocationId[]>, key: Key, id: InvocationId
 }
 
 /** Queries an inspector for a list. Returns an empty list if no leader responds. */
-export async function askLeader<Item>(
-  { inspect }: Pick<Asker, "inspect">,
-  question: { readonly partitionId: number; readonly name: string; readonly request: unknown },
+export async function queryLeaderForList<Item>(
+  { inspect }: Pick<WaitSearchServices, "inspect">,
+  query: { readonly partitionId: number; readonly name: string; readonly request: unknown },
 ): Promise<readonly Item[]> {
   try {
-    const answer = await inspect({ ...question, patienceMs: ANSWER_MS_MAX });
+    const answer = await inspect({ ...query, leaderTimeoutMs: ANSWER_MS_MAX });
     return answer === undefined ? [] : decodeJson<readonly Item[]>(answer);
   } catch (error) {
     if (error instanceof ServerError) return [];

@@ -8,7 +8,12 @@ import { limitPaths, matchingRule, type PartitionState } from "#core/state-machi
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { Inspector } from "../inspection/inspectors.ts";
 import { inspectWaitEdges } from "./wait-edges.ts";
-import { type Asker, askLeader, WAIT_EDGES, WaitGraph } from "./wait-graph.ts";
+import {
+  queryLeaderForList,
+  WAIT_EDGES,
+  WaitGraph,
+  type WaitSearchServices,
+} from "./wait-graph.ts";
 
 const WANTED_SLOTS = "limits.wanted-slots";
 const SPENT_BUDGETS = "limits.spent-budgets";
@@ -55,15 +60,15 @@ export const SLOT_INSPECTORS: ReadonlyMap<string, Inspector> = new Map([
  * waiting ticket. All other holders keep their slots until they suspend by themselves, as on
  * Restate.
  */
-export async function findInTheWay(
-  { store, services }: { readonly store: PartitionStore; readonly services: Asker },
+export async function findHoldersToSuspend(
+  { store, services }: { readonly store: PartitionStore; readonly services: WaitSearchServices },
   ids: readonly InvocationId[],
 ): Promise<ReadonlySet<InvocationId>> {
   // Read each invocation separately, since the cache may not hold all rows at once.
   const held = await Promise.all(
     ids.map((id) => store.readStored((state) => freedBySuspension(state, id))),
   );
-  const waiting = new Map(await askHomes<Wanted>(services, WANTED_SLOTS, held.flat()));
+  const waiting = new Map(await queryCoordinators<Wanted>(services, WANTED_SLOTS, held.flat()));
   const isWanted = (level: string) => (waiting.get(level) ?? 0) > 0;
   const holders = ids
     .map((id, index) => ({ id, levels: held[index]?.filter(isWanted) ?? [] }))
@@ -74,7 +79,11 @@ export async function findInTheWay(
   if (isDeep && roots.length > 0) deepSearchAtMs.set(store, nowMs);
   const graph = await WaitGraph.search(services, roots, isDeep);
   const hasBudget = (level: string) => matchingRule(store.rules(), level)?.flow?.budgets.length;
-  const spent = await askHomes<string>(services, SPENT_BUDGETS, graph.levels.filter(hasBudget));
+  const spent = await queryCoordinators<string>(
+    services,
+    SPENT_BUDGETS,
+    graph.levels.filter(hasBudget),
+  );
   const found = new Set<InvocationId>();
   for (const { id, levels } of holders) {
     const blocksItself = levels.some((level) => graph.dependsOn(id, level));
@@ -101,12 +110,16 @@ function freedBySuspension(state: PartitionState, id: InvocationId): readonly st
   return [...direct, ...granted];
 }
 
-async function askHomes<Item>(services: Asker, name: string, levels: readonly string[]) {
-  const byHome = Map.groupBy(new Set(levels), (level) =>
+async function queryCoordinators<Item>(
+  services: WaitSearchServices,
+  name: string,
+  levels: readonly string[],
+) {
+  const byCoordinator = Map.groupBy(new Set(levels), (level) =>
     services.partitionOf(coordinatorOf(level)),
   );
-  const answers = Array.from(byHome, ([partitionId, request]) =>
-    askLeader<Item>(services, { partitionId, name, request }),
+  const answers = Array.from(byCoordinator, ([partitionId, request]) =>
+    queryLeaderForList<Item>(services, { partitionId, name, request }),
   );
   return (await Promise.all(answers)).flat() as Item[];
 }

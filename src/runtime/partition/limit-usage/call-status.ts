@@ -16,7 +16,7 @@ import type { InvokerStatus } from "#runtime/invoker/index";
 import type { InspectedPartition } from "../inspection/inspectors.ts";
 
 /** Something in the cluster that a call needs in order to continue. */
-export type Need =
+export type CallDependency =
   | { readonly kind: "call"; readonly id: InvocationId }
   | { readonly kind: "ticket"; readonly ticket: Ticket }
   | { readonly kind: "group"; readonly id: InvocationId; readonly homeId: InvocationId };
@@ -33,7 +33,7 @@ interface Activity {
   readonly doing: string;
   /** True if the call is working, or the invoker is about to run it. */
   readonly moves?: boolean;
-  readonly needs?: readonly Need[];
+  readonly needs?: readonly CallDependency[];
   /** Due time of the call's earliest timer. */
   readonly wakesAtMs?: number;
 }

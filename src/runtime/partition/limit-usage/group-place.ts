@@ -2,15 +2,15 @@
 import { type InvocationId, partitionKeyOf, withUuid } from "#core/model/index";
 import type { Group } from "#core/state-machine/index";
 import { GROUPS } from "#runtime/partition-store/group-rows";
-import type { ReadHome } from "./level-use.ts";
+import type { CoordinatorReader } from "./level-use.ts";
 
 /** A call that waits in a group, with the id of the group's row. */
-export interface Seat {
+export interface GroupWaiter {
   readonly id: InvocationId;
   readonly homeId: InvocationId;
 }
 
-export interface GroupPlace {
+export interface GroupWait {
   /**
    * The call that runs, or will run, on behalf of this call or ahead of it. Undefined for an open
    * batch.
@@ -29,37 +29,40 @@ const RUNS_MAX = 200;
  * Returns what each call waits for in its group, by call id. Omits calls that their group does not
  * list.
  */
-export async function readGroupPlaces(
-  home: ReadHome,
-  seats: readonly Seat[],
-): Promise<readonly (readonly [InvocationId, GroupPlace])[]> {
-  const places: [InvocationId, GroupPlace][] = [];
-  for (const [homeId, members] of Map.groupBy(seats, ({ homeId }) => homeId)) {
+export async function readGroupWaits(
+  coordinator: CoordinatorReader,
+  waiters: readonly GroupWaiter[],
+): Promise<readonly (readonly [InvocationId, GroupWait])[]> {
+  const waits: [InvocationId, GroupWait][] = [];
+  for (const [groupId, members] of Map.groupBy(waiters, ({ homeId: groupId }) => groupId)) {
     const missing = new Set(members.map(({ id }) => id));
-    for await (const { runner, followers, waiting, window } of rowsOf(home, homeId)) {
+    for await (const { runner, followers, waiting, window } of rowsOf(coordinator, groupId)) {
       const last = waiting.at(-1);
       const next = last?.call === undefined ? last?.id : undefined;
-      const place = { runner: runner?.id ?? next, dueMs: window?.dueMs };
+      const wait = { runner: runner?.id ?? next, dueMs: window?.dueMs };
       for (const { id } of [...followers, ...waiting]) {
-        if (missing.delete(id)) places.push([id, place]);
+        if (missing.delete(id)) waits.push([id, wait]);
       }
       if (missing.size === 0) break;
     }
   }
-  return places;
+  return waits;
 }
 
 /**
  * Yields a group's row, then the rows with the same partition key. A debounce or batch moves to
  * such a separate row when it closes.
  */
-async function* rowsOf(home: ReadHome, homeId: InvocationId): AsyncIterable<Group> {
-  const own = await home.read(({ groups }) => groups.get(homeId));
+async function* rowsOf(
+  coordinator: CoordinatorReader,
+  groupId: InvocationId,
+): AsyncIterable<Group> {
+  const own = await coordinator.read(({ groups }) => groups.get(groupId));
   if (own !== undefined) yield own;
   let count = 0;
-  const first = withUuid(homeId, new Uint8Array(16));
-  for await (const [id, group] of (await home.tables()).scan(GROUPS, first)) {
-    if (count++ === RUNS_MAX || partitionKeyOf(id) !== partitionKeyOf(homeId)) return;
+  const first = withUuid(groupId, new Uint8Array(16));
+  for await (const [id, group] of (await coordinator.tables()).scan(GROUPS, first)) {
+    if (count++ === RUNS_MAX || partitionKeyOf(id) !== partitionKeyOf(groupId)) return;
     yield group;
   }
 }

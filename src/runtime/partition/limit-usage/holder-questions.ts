@@ -10,14 +10,14 @@ import { hasFairQueueing } from "#core/state-machine/flow-control/limits";
 import { coordinatorOf } from "#core/state-machine/flow-control/tickets";
 import { askLeader, type Inspector, type PartitionInspection } from "../inspection/inspectors.ts";
 import { type CallContext, type CallQuery, type CallStatus, readCalls } from "./call-status.ts";
-import { type GroupPlace, readGroupPlaces, type Seat } from "./group-place.ts";
-import { askPages, type Homes } from "./limit-questions.ts";
+import { type GroupWait, type GroupWaiter, readGroupWaits } from "./group-place.ts";
+import { type LimitCoordinators, queryPages } from "./limit-questions.ts";
 import {
-  type Grant,
   type LevelGrants,
   readDirectGrants,
   readGrants,
   readTicketGrants,
+  type SlotGrant,
 } from "./slot-holders.ts";
 
 /** A held slot of one level, as a row for SQL. */
@@ -28,15 +28,15 @@ export interface LimitHolderRow extends Omit<SlotHolder, "doing"> {
 }
 
 /** Whether the client may see the calls of a target. */
-export type IsSeen = (target: CallStatus["target"]) => boolean;
+export type IsTargetVisible = (target: CallStatus["target"]) => boolean;
 
 const CALLS = "limits.calls";
 const GRANTS = "limits.grants";
 const TICKET_GRANTS = "limits.ticket-grants";
 const DIRECT_GRANTS = "limits.direct-grants";
-const GROUP_PLACES = "limits.group-places";
+const GROUP_WAITS = "limits.group-places";
 /** The timeout is short, because the results only enrich a view or are requested again soon. */
-const PATIENCE_MS = 300;
+const TIMEOUT_MS = 300;
 /** Most tickets that a coordinator reads for one query about holders, over all its levels. */
 const ROWS_MAX = 10_000;
 
@@ -50,19 +50,20 @@ interface GrantQuery {
 export function holderInspectors(context: CallContext): Readonly<Record<string, Inspector>> {
   return {
     [CALLS]: (partition, query) => readCalls(partition, query as CallQuery, context),
-    async [GRANTS](home, query) {
-      const { levels: asked, grantsMax, onlyFull } = query as GrantQuery;
-      const levels = await home.read(({ limits }) =>
-        asked.filter((level) => !onlyFull || limits.blocks.get(blockName(level, "slots"))),
+    async [GRANTS](coordinator, query) {
+      const { levels: requested, grantsMax, onlyFull } = query as GrantQuery;
+      const levels = await coordinator.read(({ limits }) =>
+        requested.filter((level) => !onlyFull || limits.blocks.get(blockName(level, "slots"))),
       );
       const search = { grantsMax, rowsMax: Math.ceil(ROWS_MAX / levels.length) };
       const found: [string, LevelGrants][] = [];
-      for (const level of levels) found.push([level, await readGrants(home, level, search)]);
+      for (const level of levels) found.push([level, await readGrants(coordinator, level, search)]);
       return found;
     },
-    [TICKET_GRANTS]: (home, after) => readTicketGrants(home, after as string),
-    [DIRECT_GRANTS]: (home, after) => readDirectGrants(home, after as string),
-    [GROUP_PLACES]: (home, seats) => readGroupPlaces(home, seats as readonly Seat[]),
+    [TICKET_GRANTS]: (coordinator, after) => readTicketGrants(coordinator, after as string),
+    [DIRECT_GRANTS]: (coordinator, after) => readDirectGrants(coordinator, after as string),
+    [GROUP_WAITS]: (coordinator, waiters) =>
+      readGroupWaits(coordinator, waiters as readonly GroupWaiter[]),
   };
 }
 
@@ -70,27 +71,27 @@ export function holderInspectors(context: CallContext): Readonly<Record<string, 
  * Sends each partition its items, and concatenates the results. Rejects if any partition fails to
  * respond.
  */
-async function askEach<Item, Row>(
-  homes: Pick<PartitionInspection, "inspect" | "partitionOf">,
+async function queryEach<Item, Row>(
+  partitions: Pick<PartitionInspection, "inspect" | "partitionOf">,
   { name, items }: { readonly name: string; readonly items: readonly Item[] },
   ownerOf: (item: Item) => InvocationId,
   requestOf: (items: readonly Item[]) => unknown,
 ): Promise<readonly Row[]> {
-  const byPartition = Map.groupBy(items, (item) => homes.partitionOf(ownerOf(item)));
+  const byPartition = Map.groupBy(items, (item) => partitions.partitionOf(ownerOf(item)));
   const answers = Array.from(byPartition, async ([partitionId, own]) => {
-    const question = { partitionId, name, request: requestOf(own), patienceMs: PATIENCE_MS };
-    return await askLeader<readonly Row[]>(homes, question);
+    const inspection = { partitionId, name, request: requestOf(own), leaderTimeoutMs: TIMEOUT_MS };
+    return await askLeader<readonly Row[]>(partitions, inspection);
   });
   return (await Promise.all(answers)).flat();
 }
 
 /** Queries the status of calls in any partition. Omits calls that have ended. */
-export async function askCalls(
-  homes: PartitionInspection,
+export async function queryCalls(
+  partitions: PartitionInspection,
   { ids, isBrief }: CallQuery,
 ): Promise<ReadonlyMap<InvocationId, CallStatus>> {
-  const calls = await askEach<InvocationId, CallStatus>(
-    homes,
+  const calls = await queryEach<InvocationId, CallStatus>(
+    partitions,
     { name: CALLS, items: [...new Set(ids)] },
     (id) => id,
     (own) => ({ ids: own, isBrief }),
@@ -98,23 +99,25 @@ export async function askCalls(
   return new Map(calls.map((call) => [call.id, call]));
 }
 
-export async function askGrants(
-  homes: Pick<PartitionInspection, "inspect" | "partitionOf">,
+export async function queryGrants(
+  partitions: Pick<PartitionInspection, "inspect" | "partitionOf">,
   query: GrantQuery,
 ): Promise<ReadonlyMap<string, LevelGrants>> {
-  const asked = { name: GRANTS, items: query.levels };
-  return new Map(await askEach(homes, asked, coordinatorOf, (own) => ({ ...query, levels: own })));
+  const requested = { name: GRANTS, items: query.levels };
+  return new Map(
+    await queryEach(partitions, requested, coordinatorOf, (own) => ({ ...query, levels: own })),
+  );
 }
 
-export async function askGroupPlaces(
-  homes: PartitionInspection,
-  seats: readonly Seat[],
-): Promise<ReadonlyMap<InvocationId, GroupPlace>> {
+export async function queryGroupWaits(
+  partitions: PartitionInspection,
+  waiters: readonly GroupWaiter[],
+): Promise<ReadonlyMap<InvocationId, GroupWait>> {
   return new Map(
-    await askEach(
-      homes,
-      { name: GROUP_PLACES, items: seats },
-      ({ homeId }) => homeId,
+    await queryEach(
+      partitions,
+      { name: GROUP_WAITS, items: waiters },
+      ({ homeId: groupId }) => groupId,
       (own) => own,
     ),
   );
@@ -124,14 +127,14 @@ export async function askGroupPlaces(
  * Returns some holders of each level, with what they are doing. Omits calls that the client may not
  * see.
  */
-export async function askHolders(
-  homes: PartitionInspection,
+export async function queryHolders(
+  partitions: PartitionInspection,
   query: GrantQuery,
-  isSeen: IsSeen,
+  isSeen: IsTargetVisible,
 ): Promise<ReadonlyMap<string, readonly SlotHolder[]>> {
-  const found = [...(await askGrants(homes, query))];
+  const found = [...(await queryGrants(partitions, query))];
   const ids = found.flatMap(([, { grants }]) => grants.map(({ invocationId }) => invocationId));
-  const calls = await askCalls(homes, { ids, isBrief: false });
+  const calls = await queryCalls(partitions, { ids, isBrief: false });
   const holdersOf = ({ grants }: LevelGrants) =>
     grants.flatMap((grant) => {
       const call = calls.get(grant.invocationId);
@@ -143,12 +146,18 @@ export async function askHolders(
 }
 
 /** Yields every slot that is held. Yields no page unless the rules use fair turns. */
-export async function* scanHolders(homes: Homes): AsyncIterable<readonly LimitHolderRow[]> {
-  const rules = homes.rules.known ?? [];
+export async function* scanHolders(
+  partitions: LimitCoordinators,
+): AsyncIterable<readonly LimitHolderRow[]> {
+  const rules = partitions.rules.known ?? [];
   for (const name of hasFairQueueing(rules) ? [TICKET_GRANTS, DIRECT_GRANTS] : []) {
-    for await (const grants of askPages<Grant>(homes, name, homes.allPartitionIds)) {
+    for await (const grants of queryPages<SlotGrant>(
+      partitions,
+      name,
+      partitions.allPartitionIds,
+    )) {
       const ids = grants.map(({ invocationId }) => invocationId);
-      const calls = await askCalls(homes, { ids, isBrief: true });
+      const calls = await queryCalls(partitions, { ids, isBrief: true });
       yield grants.flatMap((grant) => {
         const call = calls.get(grant.invocationId);
         if (call === undefined) return [];
@@ -162,7 +171,7 @@ export async function* scanHolders(homes: Homes): AsyncIterable<readonly LimitHo
 }
 
 /** Describes a holder. A grant that has not reached the call yet counts as an ordinary slot. */
-function holderOf({ number, sinceMs }: Grant, { id, target, holds }: CallStatus) {
+function holderOf({ number, sinceMs }: SlotGrant, { id, target, holds }: CallStatus) {
   const { kind = "slot", leaseUntilMs } = holds.find((held) => held.number === number) ?? {};
   return {
     id,

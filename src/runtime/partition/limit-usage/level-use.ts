@@ -20,13 +20,13 @@ import { METERS } from "#runtime/partition-store/limit-rows";
 import type { InspectedPartition } from "../inspection/inspectors.ts";
 
 /** A page of rows, sorted by name. */
-export interface Page<Row> {
+export interface UsagePage<Row> {
   readonly rows: readonly Row[];
   /** The name after which the next page begins; null at the end. */
   readonly next: string | null;
 }
 
-export type ReadHome = Pick<InspectedPartition, "read" | "tables">;
+export type CoordinatorReader = Pick<InspectedPartition, "read" | "tables">;
 
 const PAGE_ROWS = 2_000;
 /** An older listing belongs to a scan that was abandoned or is slow, and is rebuilt. */
@@ -48,19 +48,19 @@ const listings = new WeakMap<object, Listing>();
  * which are in memory, or a meter.
  */
 export async function readLevels(
-  home: ReadHome,
+  coordinator: CoordinatorReader,
   after: string,
   nowMs: number,
   pageRows = PAGE_ROWS,
-): Promise<Page<LevelUse>> {
+): Promise<UsagePage<LevelUse>> {
   const meters = new Map<string, Meter>();
   let end: string | undefined;
-  for await (const [path, meter] of (await home.tables()).scan(METERS, after)) {
+  for await (const [path, meter] of (await coordinator.tables()).scan(METERS, after)) {
     if (meters.set(path, meter).size < pageRows) continue;
     end = path;
     break;
   }
-  return home.read((state) => {
+  return coordinator.read((state) => {
     const { paths: listed, oldest } = listingFor(state, after, nowMs);
     const first = listed.findIndex((path) => path > after);
     const coming = first < 0 ? [] : listed.slice(first, first + pageRows + 1);
@@ -93,10 +93,10 @@ function listingFor(state: PartitionState, after: string, nowMs: number): Listin
 /** Returns, for each level, the time since which the oldest ticket at or below it has waited. */
 export function oldestByLevel({ limits }: PartitionState): ReadonlyMap<string, number> {
   const oldest = new Map<string, number>();
-  for (const [name, { lane }] of limits.nodes.rows) {
-    if (lane === undefined) continue;
+  for (const [name, { lane: queue }] of limits.nodes.rows) {
+    if (queue === undefined) continue;
     for (const path of levelsOf(pathOfNode(name))) {
-      oldest.set(path, Math.min(lane.sinceMs, oldest.get(path) ?? lane.sinceMs));
+      oldest.set(path, Math.min(queue.sinceMs, oldest.get(path) ?? queue.sinceMs));
     }
   }
   return oldest;

@@ -3,10 +3,10 @@ import type { Clock } from "#base/clock";
 import type { LevelUse, RuleHistory, RuleUse } from "#core/api-types/limits";
 import { askLeader, type Inspector } from "../inspection/inspectors.ts";
 import type { PartitionHost } from "../partition-host.ts";
-import { type Page, readLevels } from "./level-use.ts";
-import { homesIn } from "./limit-questions.ts";
+import { readLevels, type UsagePage } from "./level-use.ts";
+import { coordinatorPartitions } from "./limit-questions.ts";
 import { RuleUses } from "./rule-use.ts";
-import { ledHome, Sampler } from "./sampler.ts";
+import { localCoordinator, Sampler } from "./sampler.ts";
 
 export const HISTORY_STEP_MS = 10_000;
 const HISTORY_STEPS = 90;
@@ -54,8 +54,8 @@ export class LimitWatch {
   }
 
   /** Takes a sample if one is due. */
-  look(): Promise<void> {
-    return this.#sampler.look();
+  sampleIfDue(): Promise<void> {
+    return this.#sampler.sampleIfDue();
   }
 
   async #sample(nowMs: number): Promise<void> {
@@ -65,12 +65,12 @@ export class LimitWatch {
     const stuck: string[] = [];
     const spent: string[] = [];
     let unnamed = 0;
-    for (const partitionId of homesIn(this.#host)) {
-      const home = ledHome(this.#host, partitionId);
-      if (home === undefined) continue;
+    for (const partitionId of coordinatorPartitions(this.#host)) {
+      const coordinator = localCoordinator(this.#host, partitionId);
+      if (coordinator === undefined) continue;
       const own = new RuleUses(0);
       for (let after: string | null = ""; after !== null; ) {
-        const { rows, next }: Page<LevelUse> = await readLevels(home, after, nowMs);
+        const { rows, next }: UsagePage<LevelUse> = await readLevels(coordinator, after, nowMs);
         for (const uses of [own, all]) uses.add(rows);
         const found = rows.filter((level) => isStuck(level, nowMs));
         stuck.push(...found.slice(0, NAMED_MAX - stuck.length).map(({ path }) => path));
@@ -95,12 +95,12 @@ export class LimitWatch {
   async history(): Promise<readonly RuleHistory[]> {
     const first = Math.floor(this.#clock.nowMs() / HISTORY_STEP_MS) - HISTORY_STEPS + 1;
     const answers = await Promise.allSettled(
-      homesIn(this.#host).map((partitionId) =>
+      coordinatorPartitions(this.#host).map((partitionId) =>
         askLeader<readonly Sample[]>(this.#host, {
           partitionId,
           name: HISTORY,
           request: null,
-          patienceMs: 0,
+          leaderTimeoutMs: 0,
         }),
       ),
     );

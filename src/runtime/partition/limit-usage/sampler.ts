@@ -1,9 +1,9 @@
 import type { Clock } from "#base/clock";
 import type { PartitionHost } from "../partition-host.ts";
-import type { ReadHome } from "./level-use.ts";
+import type { CoordinatorReader } from "./level-use.ts";
 
 /** The rest after a sample is `restFactor` times as long as the sample took, within bounds. */
-export interface Pace {
+export interface SamplingPace {
   readonly restMsMin: number;
   readonly restFactor: number;
   readonly restMsMax: number;
@@ -12,20 +12,20 @@ export interface Pace {
 /** Takes samples one at a time, so that they use only a small share of the node. */
 export class Sampler {
   readonly #clock: Clock;
-  readonly #pace: Pace;
+  readonly #pace: SamplingPace;
   readonly #sample: (nowMs: number) => Promise<void>;
   #sampledAtMs = 0;
   /** Infinite while a sample is being taken. */
   #restMs = 0;
 
-  constructor(clock: Clock, pace: Pace, sample: (nowMs: number) => Promise<void>) {
+  constructor(clock: Clock, pace: SamplingPace, sample: (nowMs: number) => Promise<void>) {
     this.#clock = clock;
     this.#pace = pace;
     this.#sample = sample;
   }
 
   /** Takes a sample if one is due. */
-  async look(): Promise<void> {
+  async sampleIfDue(): Promise<void> {
     const nowMs = Math.floor(this.#clock.nowMs());
     // Use the absolute difference, since the clock may have jumped back.
     if (Math.abs(nowMs - this.#sampledAtMs) < this.#restMs) return;
@@ -43,15 +43,15 @@ export class Sampler {
 }
 
 /** Returns read access to a partition, or undefined unless this node leads it. */
-export function ledHome(
+export function localCoordinator(
   host: PartitionHost,
   partitionId: number,
-): (ReadHome & { readonly store: object }) | undefined {
+): (CoordinatorReader & { readonly store: object }) | undefined {
   const { store, tables } = host.view(partitionId);
   if (store === undefined) return undefined;
   return {
     store,
-    read: async (question) => store.read(question),
+    read: async (query) => store.read(query),
     tables: () => host.flush().then(() => tables),
   };
 }

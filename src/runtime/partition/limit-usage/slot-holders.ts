@@ -4,10 +4,10 @@ import { type CoordinatorTicket, ticketName } from "#core/state-machine/flow-con
 import { coordinatorOf, hasLevel, levelsOf } from "#core/state-machine/flow-control/tickets";
 import { type PartitionState, waitOf } from "#core/state-machine/index";
 import { TICKETS } from "#runtime/partition-store/limit-rows";
-import type { Page, ReadHome } from "./level-use.ts";
+import type { CoordinatorReader, UsagePage } from "./level-use.ts";
 
 /** The slots that one call holds through one ticket, or without a ticket. */
-export interface Grant {
+export interface SlotGrant {
   readonly invocationId: InvocationId;
   readonly path: string;
   readonly levels: readonly string[];
@@ -21,7 +21,7 @@ export interface Grant {
 
 export interface LevelGrants {
   /** The grants of the level, or only some if there are many. */
-  readonly grants: readonly Grant[];
+  readonly grants: readonly SlotGrant[];
   /** Time of the newest grant that was found; 0 if none has a time. */
   readonly newestMs: number;
 }
@@ -43,13 +43,17 @@ const PAGE_ROWS = 500;
  * Finds the holders of a level: first among its tickets, then among running calls without a ticket.
  */
 export async function readGrants(
-  home: ReadHome,
+  coordinator: CoordinatorReader,
   level: string,
   { grantsMax, rowsMax, recentMs }: GrantSearch,
 ): Promise<LevelGrants> {
-  const grants: Grant[] = [];
-  let [missing, newestMs, rows] = [await home.read(({ flow }) => flow.slotsInUse(level)), 0, 0];
-  const take = (grant: Grant | undefined): void => {
+  const grants: SlotGrant[] = [];
+  let [missing, newestMs, rows] = [
+    await coordinator.read(({ flow }) => flow.slotsInUse(level)),
+    0,
+    0,
+  ];
+  const take = (grant: SlotGrant | undefined): void => {
     if (grant?.levels.includes(level) !== true) return;
     if (grants.length < grantsMax) grants.push(grant);
     newestMs = Math.max(newestMs, grant.sinceMs ?? 0);
@@ -57,7 +61,7 @@ export async function readGrants(
   };
   const isDone = () =>
     missing <= 0 || (recentMs === undefined ? grants.length >= grantsMax : newestMs > recentMs);
-  const tables = await home.tables();
+  const tables = await coordinator.tables();
   for await (const [name, row] of tables.scan(TICKETS, `${level}/`)) {
     if (isDone() || !name.startsWith(`${level}/`) || rows++ >= rowsMax) break;
     take(grantOf(row));
@@ -69,31 +73,39 @@ export async function readGrants(
   for (rows = 0; after !== undefined && !isDone() && rows < rowsMax; rows += PAGE_ROWS) {
     const page: InvocationId[] = await tables.invokedAfter(after, PAGE_ROWS);
     const ids = page.filter((id) => partitionKeyOf(id) === key);
-    for (const id of ids) if (!isDone()) take(await home.read((state) => directGrant(state, id)));
+    for (const id of ids)
+      if (!isDone()) take(await coordinator.read((state) => directGrant(state, id)));
     after = ids[PAGE_ROWS - 1];
   }
   return { grants, newestMs };
 }
 
 /** Returns true if these grants are still all the holders of a level, which saves a new search. */
-export async function areAllHolders(home: ReadHome, level: string, grants: readonly Grant[]) {
+export async function areAllHolders(
+  coordinator: CoordinatorReader,
+  level: string,
+  grants: readonly SlotGrant[],
+) {
   for (const grant of grants) {
     const { invocationId, number } = grant;
-    const row = await home.read((state) =>
+    const row = await coordinator.read((state) =>
       number === undefined
         ? directGrant(state, invocationId)
         : state.limits.tickets.get(ticketName({ ...grant, number })),
     );
     if (row === undefined) return false;
   }
-  return grants.length === (await home.read(({ flow }) => flow.slotsInUse(level)));
+  return grants.length === (await coordinator.read(({ flow }) => flow.slotsInUse(level)));
 }
 
 /** Reads a page of a coordinator partition's granted tickets. */
-export async function readTicketGrants(home: ReadHome, after: string): Promise<Page<Grant>> {
-  const rows: Grant[] = [];
+export async function readTicketGrants(
+  coordinator: CoordinatorReader,
+  after: string,
+): Promise<UsagePage<SlotGrant>> {
+  const rows: SlotGrant[] = [];
   let count = 0;
-  for await (const [name, row] of (await home.tables()).scan(TICKETS, after)) {
+  for await (const [name, row] of (await coordinator.tables()).scan(TICKETS, after)) {
     const grant = grantOf(row);
     if (grant !== undefined) rows.push(grant);
     if (++count === PAGE_ROWS) return { rows, next: name };
@@ -102,21 +114,30 @@ export async function readTicketGrants(home: ReadHome, after: string): Promise<P
 }
 
 /** Reads a page of a partition's calls that hold slots without a ticket. */
-export async function readDirectGrants(home: ReadHome, after: string): Promise<Page<Grant>> {
-  const tables = await home.tables();
+export async function readDirectGrants(
+  coordinator: CoordinatorReader,
+  after: string,
+): Promise<UsagePage<SlotGrant>> {
+  const tables = await coordinator.tables();
   const ids = await tables.invokedAfter((after || undefined) as InvocationId, PAGE_ROWS);
-  const found = await Promise.all(ids.map((id) => home.read((state) => directGrant(state, id))));
+  const found = await Promise.all(
+    ids.map((id) => coordinator.read((state) => directGrant(state, id))),
+  );
   return { rows: found.filter((grant) => grant !== undefined), next: ids[PAGE_ROWS - 1] ?? null };
 }
 
-function grantOf({ ticket, place, sinceMs }: CoordinatorTicket): Grant | undefined {
+function grantOf({
+  ticket,
+  place: queuePosition,
+  sinceMs,
+}: CoordinatorTicket): SlotGrant | undefined {
   const { invocationId, path, number, slotLevels } = ticket;
   const levels = levelsOf(path).filter((_, depth) => hasLevel(slotLevels, depth));
-  if (place !== undefined || ticket.isPlaceholder || levels.length === 0) return undefined;
+  if (queuePosition !== undefined || ticket.isPlaceholder || levels.length === 0) return undefined;
   return { invocationId, path, levels, number, sinceMs };
 }
 
-function directGrant(state: PartitionState, invocationId: InvocationId): Grant | undefined {
+function directGrant(state: PartitionState, invocationId: InvocationId): SlotGrant | undefined {
   const held = waitOf(state, invocationId)?.holds.find(({ number }) => number === undefined);
   return held && { invocationId, path: held.path, levels: held.levels };
 }

@@ -10,8 +10,8 @@ import type { PartitionState } from "#core/state-machine/index";
 import { GROUPS } from "#runtime/partition-store/group-rows";
 import type { PartitionInspection } from "../inspection/inspectors.ts";
 import type { CallStatus } from "./call-status.ts";
-import { askCalls } from "./holder-questions.ts";
-import { oldestByLevel, type ReadHome } from "./level-use.ts";
+import { queryCalls } from "./holder-questions.ts";
+import { type CoordinatorReader, oldestByLevel } from "./level-use.ts";
 import { areAllHolders, type LevelGrants, readGrants } from "./slot-holders.ts";
 import { findStandstill, HOLDERS_MAX, STALL_MS } from "./standstill.ts";
 
@@ -67,8 +67,8 @@ const REUSE_MS = 60_000;
  * so a new leader finds a stall in its first round. The state kept between rounds only saves work.
  */
 export class StallSearch {
-  readonly #homes: PartitionInspection;
-  readonly #home: ReadHome;
+  readonly #partitions: PartitionInspection;
+  readonly #coordinator: CoordinatorReader;
   /**
    * The last search for the holders of each full level. A level with a recent grant is skipped for
    * a while.
@@ -79,9 +79,9 @@ export class StallSearch {
   /** Group counts by service, as of the last round. */
   groups: ReadonlyMap<string, GroupUse> = new Map();
 
-  constructor(homes: PartitionInspection, home: ReadHome) {
-    this.#homes = homes;
-    this.#home = home;
+  constructor(partitions: PartitionInspection, coordinator: CoordinatorReader) {
+    this.#partitions = partitions;
+    this.#coordinator = coordinator;
   }
 
   async run(nowMs: number, hasGroups: boolean): Promise<void> {
@@ -103,7 +103,7 @@ export class StallSearch {
   }
 
   async #fullLevels(nowMs: number, known: ReadonlyMap<string, Stall>): Promise<Candidate[]> {
-    const full = await this.#home.read((state) => longFullLevels(state, nowMs));
+    const full = await this.#coordinator.read((state) => longFullLevels(state, nowMs));
     this.#searched = new Map([...this.#searched].filter(([level]) => full.has(level)));
     const due = [...full.keys()].filter(
       (level) => nowMs - (this.#searched.get(level)?.newestMs ?? 0) >= STALL_MS,
@@ -123,10 +123,10 @@ export class StallSearch {
     const { name: level } = about;
     const { grants, newestMs } = await this.#grantsAt(level, nowMs);
     if (grants.length === 0 || nowMs - newestMs < STALL_MS) return undefined;
-    const count = await this.#home.read(({ flow }) => flow.slotsInUse(level));
+    const count = await this.#coordinator.read(({ flow }) => flow.slotsInUse(level));
     const ids = [...new Set(grants.map(({ invocationId }) => invocationId))];
     const holders = await this.#stillHolders({ ids, count }, nowMs);
-    const head = holders && (await this.#home.read((state) => oldestAt(state, level)));
+    const head = holders && (await this.#coordinator.read((state) => oldestAt(state, level)));
     const oldest = head && (await this.#brief(head.id));
     return oldest && { ...about, ...holders, sinceMs: head.sinceMs, oldest };
   }
@@ -135,10 +135,10 @@ export class StallSearch {
     const last = this.#searched.get(level);
     if (last !== undefined) {
       if (last.grants.length === HOLDERS_MAX && nowMs - last.atMs < REUSE_MS) return last;
-      if (await areAllHolders(this.#home, level, last.grants)) return last;
+      if (await areAllHolders(this.#coordinator, level, last.grants)) return last;
     }
     const search = { grantsMax: HOLDERS_MAX, rowsMax: Infinity, recentMs: nowMs - STALL_MS };
-    const found = await readGrants(this.#home, level, search);
+    const found = await readGrants(this.#coordinator, level, search);
     this.#searched.set(level, { ...found, atMs: nowMs });
     return found;
   }
@@ -149,7 +149,7 @@ export class StallSearch {
     const candidates: Candidate[] = [];
     const first = this.#after.group;
     let count = 0;
-    for await (const [name, group] of (await this.#home.tables()).scan(GROUPS)) {
+    for await (const [name, group] of (await this.#coordinator.tables()).scan(GROUPS)) {
       const { service, runner, followers, sources } = group;
       if (sources !== undefined) continue;
       const waiting = followers.length + group.waiting.length;
@@ -175,7 +175,7 @@ export class StallSearch {
   }
 
   async #stillHolders({ ids, count }: Holders, nowMs: number) {
-    const calls = await findStandstill(this.#homes, ids, nowMs);
+    const calls = await findStandstill(this.#partitions, ids, nowMs);
     if (calls === undefined) return undefined;
     const holders = ids.slice(0, NAMED_HOLDERS_MAX).map((id) => {
       const [need] = calls.get(id)?.needs ?? [];
@@ -186,7 +186,7 @@ export class StallSearch {
   }
 
   async #brief(id: InvocationId): Promise<CallStatus | undefined> {
-    return (await askCalls(this.#homes, { ids: [id], isBrief: true })).get(id);
+    return (await queryCalls(this.#partitions, { ids: [id], isBrief: true })).get(id);
   }
 }
 
@@ -211,9 +211,9 @@ function longFullLevels(state: PartitionState, nowMs: number): ReadonlyMap<strin
 
 function oldestAt(state: PartitionState, level: string) {
   let oldest: { readonly name: string; readonly sinceMs: number } | undefined;
-  for (const [name, { lane }] of state.limits.nodes.rows) {
-    if (lane === undefined || lane.sinceMs >= (oldest?.sinceMs ?? Infinity)) continue;
-    if (levelsOf(pathOfNode(name)).includes(level)) oldest = { name, sinceMs: lane.sinceMs };
+  for (const [name, { lane: queue }] of state.limits.nodes.rows) {
+    if (queue === undefined || queue.sinceMs >= (oldest?.sinceMs ?? Infinity)) continue;
+    if (levelsOf(pathOfNode(name)).includes(level)) oldest = { name, sinceMs: queue.sinceMs };
   }
   return oldest && { ...oldest, id: headOf(state, oldest.name).ticket.invocationId };
 }

@@ -6,8 +6,8 @@ import { plural } from "#base/plural";
 import { askLeader, type Inspector } from "../inspection/inspectors.ts";
 import type { PartitionHost } from "../partition-host.ts";
 import type { CallStatus } from "./call-status.ts";
-import { homesIn } from "./limit-questions.ts";
-import { ledHome, Sampler } from "./sampler.ts";
+import { coordinatorPartitions } from "./limit-questions.ts";
+import { localCoordinator, Sampler } from "./sampler.ts";
 import { type GroupUse, type Stall, type StalledHolder, StallSearch } from "./stall-search.ts";
 
 const STALLS = "limits.stalls";
@@ -36,8 +36,8 @@ export class StallWatch {
   }
 
   /** Searches if a round is due. */
-  look(): Promise<void> {
-    return this.#sampler.look();
+  sampleIfDue(): Promise<void> {
+    return this.#sampler.sampleIfDue();
   }
 
   /** The stalls of this node by partition, as of the last round. */
@@ -60,10 +60,17 @@ export class StallWatch {
 
   /** Returns the stalls of the whole cluster. Omits partitions without a leader. */
   async all(): Promise<readonly Stall[]> {
-    const homes = this.#hasGroups() ? this.#host.allPartitionIds : homesIn(this.#host);
+    const partitionIds = this.#hasGroups()
+      ? this.#host.allPartitionIds
+      : coordinatorPartitions(this.#host);
     const answers = await Promise.allSettled(
-      homes.map((partitionId) =>
-        askLeader<Stall[]>(this.#host, { partitionId, name: STALLS, request: null, patienceMs: 0 }),
+      partitionIds.map((partitionId) =>
+        askLeader<Stall[]>(this.#host, {
+          partitionId,
+          name: STALLS,
+          request: null,
+          leaderTimeoutMs: 0,
+        }),
       ),
     );
     return answers.flatMap((answer) => (answer.status === "rejected" ? [] : answer.value));
@@ -73,13 +80,13 @@ export class StallWatch {
     const searches = new Map<number, { readonly store: object; readonly search: StallSearch }>();
     const hasGroups = this.#hasGroups();
     for (const partitionId of this.#host.partitionIds) {
-      const home = ledHome(this.#host, partitionId);
-      if (home === undefined) continue;
+      const coordinator = localCoordinator(this.#host, partitionId);
+      if (coordinator === undefined) continue;
       const known = this.#searches.get(partitionId);
-      const isKnown = known?.store === home.store;
-      const search = isKnown ? known.search : new StallSearch(this.#host, home);
+      const isKnown = known?.store === coordinator.store;
+      const search = isKnown ? known.search : new StallSearch(this.#host, coordinator);
       await search.run(nowMs, hasGroups);
-      searches.set(partitionId, { store: home.store, search });
+      searches.set(partitionId, { store: coordinator.store, search });
     }
     this.#searches = searches;
   }

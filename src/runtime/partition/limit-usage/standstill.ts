@@ -12,9 +12,9 @@ import type { InvocationId } from "#core/model/index";
 import { ticketName } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionInspection } from "../inspection/inspectors.ts";
-import type { CallStatus, Need } from "./call-status.ts";
-import { askCalls, askGrants, askGroupPlaces } from "./holder-questions.ts";
-import { askPlaces } from "./limit-questions.ts";
+import type { CallDependency, CallStatus } from "./call-status.ts";
+import { queryCalls, queryGrants, queryGroupWaits } from "./holder-questions.ts";
+import { queryTicketPositions } from "./limit-questions.ts";
 
 /**
  * A stall requires that calls have waited this long, and that nothing has progressed in that time.
@@ -30,7 +30,7 @@ const CALLS_MAX = 1_000;
  * partition does not respond.
  */
 export async function findStandstill(
-  homes: PartitionInspection,
+  partitions: PartitionInspection,
   holders: readonly InvocationId[],
   nowMs: number,
 ): Promise<ReadonlyMap<InvocationId, CallStatus> | undefined> {
@@ -38,14 +38,14 @@ export async function findStandstill(
   const seen = new Set(holders);
   let isUnderPermit = false;
   for (let ids = holders; ids.length > 0 && found.size < CALLS_MAX; ) {
-    const calls = [...(await askCalls(homes, { ids, isBrief: false })).values()];
+    const calls = [...(await queryCalls(partitions, { ids, isBrief: false })).values()];
     for (const call of calls) {
       isUnderPermit ||= call.holds.some(({ kind }) => kind === "permit");
       found.set(call.id, call);
     }
     if (calls.some((call) => moves(call, nowMs, isUnderPermit))) return undefined;
     const needs = calls.flatMap((call) => call.needs ?? []);
-    const next = await callsBehind(homes, needs.slice(0, CALLS_MAX), nowMs, isUnderPermit);
+    const next = await callsBehind(partitions, needs.slice(0, CALLS_MAX), nowMs, isUnderPermit);
     if (next === undefined) return undefined;
     ids = [...new Set(next)].filter((id) => !seen.has(id)).slice(0, CALLS_MAX - found.size);
     for (const id of ids) seen.add(id);
@@ -70,31 +70,31 @@ function moves(call: CallStatus, nowMs: number, isUnderPermit: boolean): boolean
  * alone.
  */
 async function callsBehind(
-  homes: PartitionInspection,
-  needs: readonly Need[],
+  partitions: PartitionInspection,
+  needs: readonly CallDependency[],
   nowMs: number,
   isUnderPermit: boolean,
 ): Promise<readonly InvocationId[] | undefined> {
   const ids = needs.flatMap((need) => (need.kind === "call" ? need.id : []));
-  const seats = needs.filter((need) => need.kind === "group");
-  for (const { runner, dueMs } of (await askGroupPlaces(homes, seats)).values()) {
+  const waiters = needs.filter((need) => need.kind === "group");
+  for (const { runner, dueMs } of (await queryGroupWaits(partitions, waiters)).values()) {
     if (runner === undefined || dueMs !== undefined) return undefined;
     ids.push(runner);
   }
   const tickets = needs.flatMap((need) => (need.kind === "ticket" ? need.ticket : []));
-  const places = await askPlaces(homes, tickets);
+  const positions = await queryTicketPositions(partitions, tickets);
   // A call that placeholders hold back waits for whichever level of its limit is full.
   const wanted: (readonly string[])[] = [];
   for (const ticket of tickets) {
-    const place = places.get(ticketName(ticket));
+    const position = positions.get(ticketName(ticket));
     // A budget reset is like a timer: under a permit, it counts as progress only if it is due soon.
-    if (isUnderPermit && Date.parse(place?.resets_at ?? "") - nowMs >= STALL_MS) continue;
-    if (place?.held_in !== undefined) wanted.push(levelsOf(place.path));
-    else if (place?.cause === "concurrency") wanted.push([place.path]);
+    if (isUnderPermit && Date.parse(position?.resets_at ?? "") - nowMs >= STALL_MS) continue;
+    if (position?.held_in !== undefined) wanted.push(levelsOf(position.path));
+    else if (position?.cause === "concurrency") wanted.push([position.path]);
     else return undefined;
   }
   const query = { levels: [...new Set(wanted.flat())], grantsMax: HOLDERS_MAX, onlyFull: true };
-  const full = await askGrants(homes, query);
+  const full = await queryGrants(partitions, query);
   if (!wanted.every((levels) => levels.some((level) => full.has(level)))) return undefined;
   for (const { grants, newestMs } of full.values()) {
     // If the holders are stored behind a long queue, none may be found here. The level's

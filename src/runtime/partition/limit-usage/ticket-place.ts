@@ -24,13 +24,13 @@ import {
 } from "#core/state-machine/flow-control/limit-tables";
 import type { Ticket } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
-import type { TurnForecast } from "./turn-forecast.ts";
+import type { QueueForecast } from "./turn-forecast.ts";
 
 /** The state of a coordinator partition at one time, from which waits are estimated. */
-export interface Home {
+export interface ForecastContext {
   readonly state: PartitionState;
   readonly nowMs: number;
-  readonly forecast: TurnForecast;
+  readonly forecast: QueueForecast;
 }
 
 /** One reason why a ticket cannot be granted now. */
@@ -51,20 +51,24 @@ const WAIT_MS_MAX = 10 * 365 * 86_400_000;
 /**
  * Returns the level and cause that delay a ticket longest, with its position and expected start.
  */
-export function placeOf(home: Home, ticket: Ticket, place: QueuePosition): LimitQueuePosition {
-  const levels = ruledLevels(home.state.rules(), ticket.path);
-  const heldBack = behindPlaceholders(home, ticket, place);
+export function estimateTicketWait(
+  context: ForecastContext,
+  ticket: Ticket,
+  queuePosition: QueuePosition,
+): LimitQueuePosition {
+  const levels = ruledLevels(context.state.rules(), ticket.path);
+  const heldBack = behindPlaceholders(context, ticket, queuePosition);
   if (heldBack !== undefined) return heldBack;
-  const positions = home.forecast.positionsOf(place);
+  const positions = context.forecast.positionsOf(queuePosition);
   const delays = levels
-    .flatMap((level) => delaysAt(home, ticket, level, positions[level.depth] ?? 1))
-    .filter(({ untilMs }) => untilMs > home.nowMs);
-  const lastMs = Math.max(home.nowMs, ...delays.map(({ untilMs }) => untilMs));
+    .flatMap((level) => delaysAt(context, ticket, level, positions[level.depth] ?? 1))
+    .filter(({ untilMs }) => untilMs > context.nowMs);
+  const lastMs = Math.max(context.nowMs, ...delays.map(({ untilMs }) => untilMs));
   const longest = delays.findLast(({ untilMs }) => untilMs === lastMs);
   // Prefer a spent budget as the cause: it is more informative than slots that are briefly taken.
   const spent = lastMs === UNKNOWN ? delays.findLast(({ cause }) => cause === "budget") : undefined;
   const { level, cause = null, allows = null, resetsAtMs } = spent ?? longest ?? {};
-  const isKnown = longest !== undefined && lastMs - home.nowMs < WAIT_MS_MAX;
+  const isKnown = longest !== undefined && lastMs - context.nowMs < WAIT_MS_MAX;
   return {
     path: level?.path ?? ticket.path,
     rule: level?.rule?.pattern ?? null,
@@ -81,17 +85,17 @@ export function placeOf(home: Home, ticket: Ticket, place: QueuePosition): Limit
  * scope has a free slot, such a call really waits for the limit that it requests next.
  */
 function behindPlaceholders(
-  home: Home,
+  context: ForecastContext,
   ticket: Ticket,
-  { lane }: QueuePosition,
+  { lane: queue }: QueuePosition,
 ): LimitQueuePosition | undefined {
   const { nextLimit: path } = ticket;
   if (path === undefined) return undefined;
-  const rules = home.state.rules();
-  const block = findObstacle(home, ticket, ruledLevels(rules, ticket.path));
+  const rules = context.state.rules();
+  const block = findObstacle(context, ticket, ruledLevels(rules, ticket.path));
   const isHeldBack =
     block === undefined
-      ? readTag(lane)?.tag.startsWith("next.")
+      ? readTag(queue)?.tag.startsWith("next.")
       : block.cause === "concurrency" && isTagBlock(block);
   if (isHeldBack !== true) return undefined;
   const rule = ruledLevels(rules, path).findLast((level) => level.rule)?.rule?.pattern ?? null;
@@ -100,24 +104,24 @@ function behindPlaceholders(
 }
 
 function delaysAt(
-  home: Home,
+  context: ForecastContext,
   ticket: Ticket,
   level: LimitLevel,
   position: number,
 ): readonly Delay[] {
   const delays: Delay[] = [];
-  if (findBlock(home, { ...ticket, charge: [] }, [level]) !== undefined) {
+  if (findBlock(context, { ...ticket, charge: [] }, [level]) !== undefined) {
     const allows = `${level.rule?.concurrency}`;
     delays.push({ level, cause: "concurrency", allows, untilMs: UNKNOWN });
   }
   if (!level.isMetered || ticket.charge.length === 0) return delays;
-  const reading = readingOf(home, level);
+  const reading = readingOf(context, level);
   for (const rate of level.limits.rates) {
     const untilMs = rateAllowsAtMs(reading, rate, position, neededOf(ticket.charge, rate));
     delays.push({ level, cause: "rate", allows: printRate(rate), untilMs });
   }
   // With less than 1 % left, the block of a budget also stops the calls that would still fit.
-  const spent = home.state.limits.blocks.get(blockName(level.path, "budget"));
+  const spent = context.state.limits.blocks.get(blockName(level.path, "budget"));
   for (const budget of ticket.mayOverspend === true ? [] : level.limits.budgets) {
     const fitsMs = budgetAllowsAtMs(reading, budget, position, neededOf(ticket.charge, budget));
     const resetsAtMs = useOfBudget(reading, budget).untilMs;
@@ -130,7 +134,7 @@ function delaysAt(
   if (backOff !== undefined) {
     const isNext = position <= backOff.allowance;
     const untilMs = isNext ? backOff.closedUntilMs : UNKNOWN;
-    const isClosed = opensAtMs(backOff) > home.nowMs;
+    const isClosed = opensAtMs(backOff) > context.nowMs;
     if (isClosed) delays.push({ level, cause: "back-off", allows: null, untilMs });
   }
   return delays;

@@ -67,8 +67,8 @@ interface Tree {
   readonly deferred: ReadonlyMap<string, number>;
 }
 
-function isDeferred(lane: string): boolean {
-  return readTag(lane)?.unit !== undefined;
+function isDeferred(queue: string): boolean {
+  return readTag(queue)?.unit !== undefined;
 }
 
 /**
@@ -83,7 +83,7 @@ const trees = new WeakMap<object, { readonly tree: Tree; readonly atMs: number }
  * own queue. At each level above, the siblings are served in proportion to their weights until they
  * are empty, which adds the tickets that go first.
  */
-export class TurnForecast {
+export class QueueForecast {
   readonly #state: PartitionState;
   readonly #tree: Tree;
 
@@ -97,15 +97,15 @@ export class TurnForecast {
   }
 
   /** The position of a ticket at each level of its path, from the top; 1 is next. */
-  positionsOf({ lane, number }: QueuePosition): readonly number[] {
-    const row = this.#state.limits.nodes.get(lane);
+  positionsOf({ lane: queue, number }: QueuePosition): readonly number[] {
+    const row = this.#state.limits.nodes.get(queue);
     const { first = number, last = number } = row?.lane ?? {};
     // Assume that the gaps left by removed tickets are spread evenly over the queue.
     const density = last === first ? 0 : ((row?.waiting ?? 1) - 1) / (last - first);
     let position = 1 + Math.max(0, number - first) * density;
-    const names = levelsOf(lane);
+    const names = levelsOf(queue);
     // A deferred ticket goes ahead of other tickets when the next period begins.
-    if (isDeferred(lane)) return levelsOf(pathOfNode(lane)).map(() => Math.round(position));
+    if (isDeferred(queue)) return levelsOf(pathOfNode(queue)).map(() => Math.round(position));
     const positions: number[] = [];
     for (let depth = names.length - 1; depth > 1; depth--) {
       const [above, name] = names.slice(depth - 1) as [string, string];
@@ -134,9 +134,9 @@ export class TurnForecast {
     const children = new Map<string, Sibling[]>();
     const deferred = new Map<string, number>();
     const { rows } = this.#state.limits.nodes;
-    for (const [lane, { waiting }] of rows) {
-      if (!isDeferred(lane)) continue;
-      for (const name of levelsOf(lane)) deferred.set(name, (deferred.get(name) ?? 0) + waiting);
+    for (const [queue, { waiting }] of rows) {
+      if (!isDeferred(queue)) continue;
+      for (const name of levelsOf(queue)) deferred.set(name, (deferred.get(name) ?? 0) + waiting);
     }
     for (const [name, row] of rows) {
       const end = name.lastIndexOf("/");

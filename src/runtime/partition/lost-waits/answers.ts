@@ -9,15 +9,15 @@ import {
 import { statusCodec } from "#core/records/row-codec";
 import type { OutboxMessage } from "#core/state-machine/index";
 import type { PartitionTables } from "#runtime/partition-store/index";
-import { nameOf, nameOfSink, type Wait } from "./wait.ts";
+import { type CallWait, receiverNameOf, receiverNameOfSink } from "./wait.ts";
 
 /**
  * Returns the waits whose callee in this partition has no sink for them, and so will not respond.
  */
-export async function readUnknown(
+export async function filterUnknownToCallee(
   tables: PartitionTables,
-  waits: readonly Wait[],
-): Promise<readonly Wait[]> {
+  waits: readonly CallWait[],
+): Promise<readonly CallWait[]> {
   const calleeIds = [...new Set(waits.map(({ calleeId }) => calleeId))];
   const rows = await tables.someInvocations(calleeIds.map(invocationIdToBytes));
   const sinksOf = new Map<InvocationId, readonly ResponseSink[]>();
@@ -26,8 +26,8 @@ export async function readUnknown(
     if (status.kind !== "completed") sinksOf.set(invocationIdFromBytes(id), status.sinks);
   }
   return waits.filter((wait) => {
-    const name = nameOf(wait);
-    return sinksOf.get(wait.calleeId)?.some((sink) => nameOfSink(sink) === name) !== true;
+    const name = receiverNameOf(wait);
+    return sinksOf.get(wait.calleeId)?.some((sink) => receiverNameOfSink(sink) === name) !== true;
   });
 }
 
@@ -35,23 +35,23 @@ export async function readUnknown(
  * Returns the waits for which this partition has nothing in transit: no call to the callee, and no
  * response to the caller.
  */
-export async function readUnmoved(
+export async function filterNotInTransit(
   tables: PartitionTables,
-  waits: readonly Wait[],
-): Promise<readonly Wait[]> {
-  const rest = new Map(waits.map((wait) => [nameOf(wait), wait]));
+  waits: readonly CallWait[],
+): Promise<readonly CallWait[]> {
+  const rest = new Map(waits.map((wait) => [receiverNameOf(wait), wait]));
   // Read sink pages before the outbox, which is the order in which responses pass through them.
   for await (const sinks of tables.sinkPages()) {
-    for (const sink of sinks) rest.delete(nameOfSink(sink) ?? "");
+    for (const sink of sinks) rest.delete(receiverNameOfSink(sink) ?? "");
   }
   for await (const { message } of tables.outbox()) rest.delete(nameInMessage(message) ?? "");
   return [...rest.values()];
 }
 
 function nameInMessage(message: OutboxMessage): string | undefined {
-  if (message.kind === "invoke") return message.sink && nameOfSink(message.sink);
-  if (message.kind === "attach") return nameOfSink(message.sink);
+  if (message.kind === "invoke") return message.sink && receiverNameOfSink(message.sink);
+  if (message.kind === "attach") return receiverNameOfSink(message.sink);
   if (message.kind !== "complete") return undefined;
   const { targetId: callerId, completionId } = message;
-  return nameOf({ callerId, completionId });
+  return receiverNameOf({ callerId, completionId });
 }

@@ -5,10 +5,10 @@ import {
   WAITS_PAGE,
   WAITS_UNKNOWN,
   WAITS_UNMOVED,
-  type WaitsAnswer,
+  type WaitList,
   type WaitsPage,
 } from "./inspectors.ts";
-import type { Wait } from "./wait.ts";
+import type { CallWait } from "./wait.ts";
 
 /** Number of suspected waits that are confirmed in one batch. */
 const CHECKED_MAX = 2_000;
@@ -32,7 +32,7 @@ export async function* findLostWaits(
   onProgress: (part: number) => void,
 ): AsyncGenerator<InvocationId> {
   for (const partitionId of inspection.allPartitionIds) {
-    let suspects: Wait[] = [];
+    let suspects: CallWait[] = [];
     for await (const { waits, next } of pagesOf(inspection, partitionId)) {
       // Partitions split the key space evenly and in order, so the key shows the overall progress.
       if (next !== undefined) onProgress(partitionKeyHigh32(next) / 2 ** 32);
@@ -65,7 +65,7 @@ async function* pagesOf(
 async function confirm(
   inspection: PartitionInspection,
   partitionId: number,
-  suspects: readonly Wait[],
+  suspects: readonly CallWait[],
 ): Promise<readonly InvocationId[]> {
   const unsent = await filter(inspection, { partitionId, name: WAITS_UNMOVED, waits: suspects });
   const unknown = await askCallees(inspection, WAITS_UNKNOWN, unsent);
@@ -78,8 +78,8 @@ async function confirm(
 async function askCallees(
   inspection: PartitionInspection,
   name: string,
-  all: readonly Wait[],
-): Promise<readonly Wait[]> {
+  all: readonly CallWait[],
+): Promise<readonly CallWait[]> {
   const byPartition = Map.groupBy(all, ({ calleeId }) => inspection.partitionOf(calleeId));
   const answers = Array.from(byPartition, ([partitionId, waits]) =>
     filter(inspection, { partitionId, name, waits }),
@@ -89,13 +89,13 @@ async function askCallees(
 
 async function filter(
   inspection: PartitionInspection,
-  { partitionId, name, waits }: { partitionId: number; name: string; waits: readonly Wait[] },
-): Promise<readonly Wait[]> {
-  const found: Wait[] = [];
+  { partitionId, name, waits }: { partitionId: number; name: string; waits: readonly CallWait[] },
+): Promise<readonly CallWait[]> {
+  const found: CallWait[] = [];
   // Send the waits in chunks, since one invocation may wait for any number of others.
   for (let start = 0; start < waits.length; start += CHECKED_MAX) {
-    const request: WaitsAnswer = { waits: waits.slice(start, start + CHECKED_MAX) };
-    found.push(...(await askLeader<WaitsAnswer>(inspection, { partitionId, name, request })).waits);
+    const request: WaitList = { waits: waits.slice(start, start + CHECKED_MAX) };
+    found.push(...(await askLeader<WaitList>(inspection, { partitionId, name, request })).waits);
   }
   return found;
 }

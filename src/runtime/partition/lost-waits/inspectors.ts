@@ -1,22 +1,22 @@
 /** The inspectors with which the search for lost waits queries partition leaders. */
 import type { InvocationId } from "#core/model/index";
 import type { Inspector } from "../inspection/inspectors.ts";
-import { readUnknown, readUnmoved } from "./answers.ts";
-import { readOpen, readWaits, type WaitsPage } from "./pending-waits.ts";
-import type { Wait } from "./wait.ts";
+import { filterNotInTransit, filterUnknownToCallee } from "./answers.ts";
+import { filterStillOpen, readWaits, type WaitsPage } from "./pending-waits.ts";
+import type { CallWait } from "./wait.ts";
 
 /**
  * Requests a page of waits. Nodes of different versions exchange it, so fields may only be added.
  */
-interface WaitsQuestion {
+interface WaitsPageRequest {
   readonly after?: InvocationId;
 }
 
 /**
  * Request and response of a filter. The response lists the requested waits that pass the filter.
  */
-interface WaitsAnswer {
-  readonly waits: readonly Wait[];
+interface WaitList {
+  readonly waits: readonly CallWait[];
 }
 
 export const WAITS_PAGE = "waits.page";
@@ -28,22 +28,22 @@ export const WAITS_OPEN = "waits.open";
 export const WAIT_INSPECTORS: ReadonlyMap<string, Inspector> = new Map<string, Inspector>([
   [
     WAITS_PAGE,
-    async (partition, question) => {
-      const { after } = question as WaitsQuestion;
+    async (partition, request) => {
+      const { after } = request as WaitsPageRequest;
       return readWaits(await partition.tables(), after);
     },
   ],
-  [WAITS_UNKNOWN, filtered(readUnknown)],
-  [WAITS_UNMOVED, filtered(readUnmoved)],
-  [WAITS_OPEN, filtered(readOpen)],
+  [WAITS_UNKNOWN, filtered(filterUnknownToCallee)],
+  [WAITS_UNMOVED, filtered(filterNotInTransit)],
+  [WAITS_OPEN, filtered(filterStillOpen)],
 ]);
 
-function filtered(filter: typeof readUnknown): Inspector {
-  return async (partition, question) => {
-    const { waits } = question as WaitsAnswer;
-    const found: WaitsAnswer = { waits: await filter(await partition.tables(), waits) };
+function filtered(filter: typeof filterUnknownToCallee): Inspector {
+  return async (partition, request) => {
+    const { waits } = request as WaitList;
+    const found: WaitList = { waits: await filter(await partition.tables(), waits) };
     return found;
   };
 }
 
-export type { WaitsAnswer, WaitsPage, WaitsQuestion };
+export type { WaitList, WaitsPage, WaitsPageRequest };

@@ -47,9 +47,9 @@ export class LostWaits {
    *
    * @throws ServerError if a partition does not respond
    */
-  async find(patience: Promise<unknown>): Promise<LostCallers> {
+  async find(timeout: Promise<unknown>): Promise<LostCallers> {
     if (this.#options.clock.monotonicMs() >= this.#freshUntilMs) this.#searching ??= this.#search();
-    await Promise.race([this.#searching, patience]);
+    await Promise.race([this.#searching, timeout]);
     const failure = this.#failure;
     this.#failure = undefined;
     if (failure !== undefined) throw failure;
@@ -93,6 +93,6 @@ export function openLostWaits(
 }
 
 /** Concatenates ids, 24 bytes each, for transfer to another thread. */
-export function bytesOf(ids: ReadonlySet<InvocationId>): Uint8Array {
+export function encodeInvocationIds(ids: ReadonlySet<InvocationId>): Uint8Array {
   return Buffer.concat(Array.from(ids, invocationIdToBytes));
 }

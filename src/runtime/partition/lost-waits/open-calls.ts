@@ -11,9 +11,9 @@ import {
 } from "#core/model/index";
 import { type AttachTarget, decodeCommand } from "#core/service-protocol/index";
 import { type CallSubject, invocationIdOf } from "#runtime/calls/call-subject";
-import type { Wait } from "./wait.ts";
+import type { CallWait } from "./wait.ts";
 
-export interface OpenCall extends Pick<Wait, "completionId" | "calleeId"> {
+export interface OpenCall extends Pick<CallWait, "completionId" | "calleeId"> {
   /** The target of an attach that was named without a scope. */
   readonly named?: CallSubject | undefined;
 }

@@ -10,13 +10,13 @@ import {
 import { statusCodec } from "#core/records/row-codec";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import type { PartitionTables, StoredInvocation } from "#runtime/partition-store/index";
-import { readUnknown } from "./answers.ts";
+import { filterUnknownToCallee } from "./answers.ts";
 import { completionsOf, type OpenCall, OpenCallSearch } from "./open-calls.ts";
-import type { Wait } from "./wait.ts";
+import type { CallWait } from "./wait.ts";
 
 /** A page of the waits of a partition. */
 export interface WaitsPage {
-  readonly waits: readonly Wait[];
+  readonly waits: readonly CallWait[];
   /** Invocation after which the next page begins; undefined after the last one. */
   readonly next: InvocationId | undefined;
 }
@@ -33,7 +33,7 @@ export async function readWaits(
   tables: PartitionTables,
   after: InvocationId | undefined,
 ): Promise<WaitsPage> {
-  const waits: Wait[] = [];
+  const waits: CallWait[] = [];
   let open: StoredInvocation[] = [];
   let rowCount = 0;
   const read = async (): Promise<void> => {
@@ -54,10 +54,10 @@ export async function readWaits(
 }
 
 /** Returns the waits whose callers have made no progress since the wait was read. */
-export async function readOpen(
+export async function filterStillOpen(
   tables: PartitionTables,
-  waits: readonly Wait[],
-): Promise<readonly Wait[]> {
+  waits: readonly CallWait[],
+): Promise<readonly CallWait[]> {
   const callerIds = [...new Set(waits.map(({ callerId }) => callerId))];
   const lengths = new Map<string, number>();
   for (const { id, status: stored } of await tables.someInvocations(
@@ -76,7 +76,7 @@ export async function readOpen(
 async function waitsOf(
   tables: PartitionTables,
   { id, status: stored }: StoredInvocation,
-): Promise<readonly Wait[]> {
+): Promise<readonly CallWait[]> {
   const status = decode(statusCodec, stored);
   const started = startedOf(status);
   if (started === undefined) return [];
@@ -85,13 +85,15 @@ async function waitsOf(
   if (awaited?.size === 0) return [];
   const callerId = invocationIdFromBytes(id);
   const { scope } = status.metadata.target;
-  const waits: Wait[] = [];
+  const waits: CallWait[] = [];
   for (const { named, ...call } of await unansweredCalls(tables.latestEntries(id), awaited)) {
     const wait = { callerId, ...started, ...call };
     // The journal does not say whether an attach inherited the scope. If it did, its callee is in
     // this partition and has a sink for it.
     const inScope = scope && named && { ...wait, calleeId: invocationIdOf({ ...named, scope }) };
-    waits.push(inScope && (await readUnknown(tables, [inScope])).length === 0 ? inScope : wait);
+    waits.push(
+      inScope && (await filterUnknownToCallee(tables, [inScope])).length === 0 ? inScope : wait,
+    );
   }
   return waits;
 }
@@ -99,7 +101,7 @@ async function waitsOf(
 /** Returns the incarnation and journal length of an invocation that has started and not ended. */
 function startedOf(
   status: InvocationStatus,
-): Pick<Wait, "incarnation" | "journalLength"> | undefined {
+): Pick<CallWait, "incarnation" | "journalLength"> | undefined {
   if (status.kind === "completed" || status.kind === "scheduled") return undefined;
   const journal = status.kind === "inboxed" ? status.resumed?.journal : status.journal;
   if (journal === undefined) return undefined;

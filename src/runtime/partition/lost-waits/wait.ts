@@ -1,7 +1,7 @@
 import type { InvocationId, ResponseSink } from "#core/model/index";
 
 /** A journal entry that still waits for its result from another invocation. */
-export interface Wait {
+export interface CallWait {
   readonly callerId: InvocationId;
   /** Identifies the run of the caller. */
   readonly incarnation: number;
@@ -15,17 +15,17 @@ export interface Wait {
  * Returns a name for the receiver of a result, which is the same for the waiting entry and its
  * sink.
  */
-export function nameOf({
+export function receiverNameOf({
   callerId,
   completionId,
-}: Pick<Wait, "callerId" | "completionId">): string {
+}: Pick<CallWait, "callerId" | "completionId">): string {
   return `${callerId}/${completionId}`;
 }
 
 /**
- * Returns the `nameOf` name of a sink, or undefined if it is a client or refers to a page of sinks.
+ * Returns the `receiverNameOf` name of a sink, or undefined if it is a client or refers to a page of sinks.
  */
-export function nameOfSink(sink: ResponseSink): string | undefined {
+export function receiverNameOfSink(sink: ResponseSink): string | undefined {
   if (sink.kind !== "invocation") return undefined;
-  return nameOf({ callerId: sink.invocationId, completionId: sink.completionId });
+  return receiverNameOf({ callerId: sink.invocationId, completionId: sink.completionId });
 }

@@ -40,8 +40,8 @@ import { streamBatchFields } from "#core/records/stream-codec";
 import type { CommandOf } from "#core/state-machine/index";
 import type { DeploymentChoice, PartitionRequest, ScheduleRequest } from "../client.ts";
 
-/** Services of every node that holds partitions, besides those of `LEADER_QUESTIONS`. */
-export const SERVICES = {
+/** Services of every node that holds partitions, besides those of `LEADER_QUERIES`. */
+export const PARTITION_SERVICES = {
   request: "partition.request",
   deliver: "partition.deliver",
   digest: "partition.digest",

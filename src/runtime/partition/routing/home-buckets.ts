@@ -4,7 +4,7 @@ import { SERVICE_BUCKET_COUNT, servicePartitionKey } from "#core/model/index";
 import type { NodeInvoker } from "#runtime/invoker/index";
 import type { NodeLoads, PartitionPeers } from "./partition-router.ts";
 
-export interface HomeBucketsOptions {
+export interface LocalBucketsOptions {
   readonly clock: Clock;
   readonly table: PartitionTable;
   isLedHere(partitionId: number): boolean;
@@ -13,7 +13,7 @@ export interface HomeBucketsOptions {
 }
 
 /** Time between two checks of the nodes' load. */
-const LOOK_MS = 1_000;
+const CHECK_MS = 1_000;
 /** Below this load, a node keeps all the calls that it receives. */
 const BUSY_SHARE_MIN = 0.5;
 /** A node passes calls to other nodes once its load exceeds the mean by this factor. */
@@ -30,15 +30,15 @@ const SERVICES_MAX = 1_000;
  * by this node; a call with such a bucket need not be forwarded. A node that is busier than its
  * peers lets some calls go to other nodes.
  */
-export class HomeBuckets {
-  readonly #options: HomeBucketsOptions;
+export class LocalBuckets {
+  readonly #options: LocalBucketsOptions;
   readonly #byService = new Map<string, Uint8Array>();
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
   #share = 1;
   /** Grows by `#share` with each call. A call that brings it to 1 stays local. */
   #credit = 0;
 
-  constructor(options: HomeBucketsOptions) {
+  constructor(options: LocalBucketsOptions) {
     this.#options = options;
   }
 
@@ -48,8 +48,8 @@ export class HomeBuckets {
    */
   next(service: string): Uint8Array | undefined {
     const nowMs = this.#options.clock.monotonicMs();
-    if (nowMs - this.#lookedAtMs >= LOOK_MS) {
-      this.#lookedAtMs = nowMs;
+    if (nowMs - this.#checkedAtMs >= CHECK_MS) {
+      this.#checkedAtMs = nowMs;
       this.#share = this.#findShare();
     }
     this.#credit += this.#share;
@@ -61,7 +61,7 @@ export class HomeBuckets {
   /** Clears the cache. Call it when the leader of a partition changes. */
   forget(): void {
     this.#byService.clear();
-    this.#lookedAtMs = Number.NEGATIVE_INFINITY;
+    this.#checkedAtMs = Number.NEGATIVE_INFINITY;
   }
 
   #findShare(): number {
@@ -71,7 +71,7 @@ export class HomeBuckets {
     if (ledCount === 0 || ledCount === table.count) return 0;
     const { invocations, concurrentAttemptsMax } = invoker.statistics();
     if (invocations > concurrentAttemptsMax * ATTEMPT_SHARE_MAX) return 0;
-    return peers.load === undefined ? 1 : homeShare(peers.load());
+    return peers.load === undefined ? 1 : localShare(peers.load());
   }
 
   #bucketsOf(service: string): Uint8Array {
@@ -89,7 +89,7 @@ export class HomeBuckets {
 }
 
 /** Returns the fraction of a node's incoming calls that should stay local. */
-export function homeShare({ own, others }: NodeLoads): number {
+export function localShare({ own, others }: NodeLoads): number {
   const mean = others.reduce((sum, share) => sum + share, own) / (others.length + 1);
   return own <= Math.max(BUSY_SHARE_MIN, mean * BUSIER_MAX) ? 1 : mean / own;
 }

@@ -7,7 +7,7 @@ import { WireFormatError } from "#base/byte-reader";
 import { type InvocationId, NOTIFICATION_TYPES, type ResponseSink } from "#core/model/index";
 import { type CommandOf, type OutboxMessage, receiverOf } from "#core/state-machine/index";
 import type { PartitionRequest } from "../client.ts";
-import { kindOf } from "../rpc/request-kinds.ts";
+import { requestKindOf } from "../rpc/request-kinds.ts";
 
 const INVOCATION_ID = /^inv_1[0-9A-Za-z]{33}$/;
 /** Notifications have higher types. */
@@ -20,7 +20,7 @@ export function checkDelivery({ items }: CommandOf<"deliver">): void {
 
 /** Checks a request that another node has forwarded; throws `WireFormatError`. */
 export function checkRequest(request: PartitionRequest): void {
-  for (const id of kindOf(request).ids(request)) checkId(id);
+  for (const id of requestKindOf(request).ids(request)) checkId(id);
 }
 
 function checkMessage(message: OutboxMessage): void {

@@ -12,7 +12,7 @@ import { LeaderWaits } from "./leader-waits.ts";
 import type { RoutingObserver } from "./routing-observer.ts";
 
 /** An operation that only the leader of a partition can perform. */
-export interface LeaderTask<T> {
+export interface LeaderOperation<T> {
   readonly partitionId: number;
   /** The service that performs the operation on another node. */
   readonly service: string;
@@ -29,7 +29,7 @@ export interface LeaderTask<T> {
   /** True if a leader may have accepted the operation before. */
   readonly isRepeated?: boolean;
   /** Timeout for retries while no node accepts the operation. With 0, each node is tried once. */
-  readonly patienceMs?: number | undefined;
+  readonly leaderTimeoutMs?: number | undefined;
   /** Aborts the operation. `run` then rejects with `REQUEST_ABORTED`. */
   readonly signal?: AbortSignal | undefined;
   /** Abandons the operation when this caller leaves, but only after a leader has accepted it. */
@@ -91,12 +91,12 @@ export class LeaderRoute {
    * @throws ServerError `PARTITION_UNAVAILABLE` if no leader was reached in time, or the error with
    *   which the leader refused the operation
    */
-  async run<T>(task: LeaderTask<T>): Promise<T> {
+  async run<T>(task: LeaderOperation<T>): Promise<T> {
     const { clock, directory, observer } = this.#options;
-    const { partitionId, patienceMs = LEADER_WAIT_MS } = task;
+    const { partitionId, leaderTimeoutMs: timeoutMs = LEADER_WAIT_MS } = task;
     let lostAtMs: number | undefined;
     const tried = new Set<number>();
-    let giveUpAtMs = clock.monotonicMs() + patienceMs;
+    let giveUpAtMs = clock.monotonicMs() + timeoutMs;
     let delayMs = RETRY_DELAY_MS;
     let isDoubtful = task.isRepeated === true;
     // A leader with a full disk marks every new call as repeated, although it still leads.
@@ -112,8 +112,8 @@ export class LeaderRoute {
         lostAtMs ??= clock.monotonicMs();
         await this.#awaitLeader(task, delayMs, isNew);
         isNew = false;
-        const hearsNews = directory.hasReplica(partitionId);
-        delayMs = Math.min(2 * delayMs, hearsNews ? RETRY_DELAY_MAX_MS : POLL_DELAY_MAX_MS);
+        const hasReplica = directory.hasReplica(partitionId);
+        delayMs = Math.min(2 * delayMs, hasReplica ? RETRY_DELAY_MAX_MS : POLL_DELAY_MAX_MS);
         tried.clear();
         continue;
       }
@@ -144,7 +144,7 @@ export class LeaderRoute {
       lostAtMs ??= clock.monotonicMs();
       if (clock.monotonicMs() - startedAtMs < TAKEN_MS) continue;
       isNew = false;
-      giveUpAtMs = clock.monotonicMs() + patienceMs;
+      giveUpAtMs = clock.monotonicMs() + timeoutMs;
       delayMs = RETRY_DELAY_MS;
       tried.clear();
     }
@@ -156,7 +156,7 @@ export class LeaderRoute {
    * @param isNew the call has not waited before, and no leader has worked on it
    * @throws ServerError `PARTITION_UNAVAILABLE` if a new call finds too many calls waiting
    */
-  #awaitLeader<T>(task: LeaderTask<T>, delayMs: number, isNew: boolean): Promise<void> {
+  #awaitLeader<T>(task: LeaderOperation<T>, delayMs: number, isNew: boolean): Promise<void> {
     const { partitionId, callBytes } = task;
     const { directory } = this.#options;
     if (callBytes === undefined) return directory.wait(partitionId, delayMs);
@@ -164,11 +164,11 @@ export class LeaderRoute {
     return this.#waits.hold(partitionId, callBytes, directory.wait(partitionId, delayMs));
   }
 
-  #tryNode<T>(task: LeaderTask<T>, node: number): Promise<T | Missed> {
+  #tryNode<T>(task: LeaderOperation<T>, node: number): Promise<T | Missed> {
     return node === this.#options.nodeId ? this.#runHere(task) : this.#forward(task, node);
   }
 
-  async #runHere<T>(task: LeaderTask<T>): Promise<T | Missed> {
+  async #runHere<T>(task: LeaderOperation<T>): Promise<T | Missed> {
     const processor = this.#options.processor(task.partitionId);
     if (processor === undefined) return UNANSWERED;
     try {
@@ -179,7 +179,7 @@ export class LeaderRoute {
     }
   }
 
-  async #forward<T>(task: LeaderTask<T>, node: number): Promise<T | Missed> {
+  async #forward<T>(task: LeaderOperation<T>, node: number): Promise<T | Missed> {
     const { calls, clock, directory, observer } = this.#options;
     const { partitionId, service, codec, signal, caller } = task;
     const startedAtMs = clock.monotonicMs();
@@ -239,10 +239,13 @@ function doubtful(partitionId: number, refusal: ServerError): ServerError {
   return new ServerError("PARTITION_UNAVAILABLE", text, { details: { partitionId } });
 }
 
-function unavailable({ partitionId, patienceMs }: Omit<LeaderTask<unknown>, "codec">): ServerError {
+function unavailable({
+  partitionId,
+  leaderTimeoutMs: timeoutMs,
+}: Omit<LeaderOperation<unknown>, "codec">): ServerError {
   // A leader that does not know a kind of query responds that it does not lead.
   const other =
-    patienceMs === undefined ? "" : ", or one of an earlier version that cannot answer this";
+    timeoutMs === undefined ? "" : ", or one of an earlier version that cannot answer this";
   const text = `Partition ${partitionId} has no leader${other}`;
   return new ServerError("PARTITION_UNAVAILABLE", text, { details: { partitionId } });
 }

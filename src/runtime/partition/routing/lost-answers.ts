@@ -25,7 +25,7 @@ interface KeptAnswer {
  * response gets lost, the retried call does not run again, and only this cache still has its
  * result.
  */
-export class LostAnswers {
+export class ReplyCache {
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
   /** Cached replies, oldest first. */

@@ -8,10 +8,14 @@ import type { ContentReader, PartitionTables } from "#runtime/partition-store/in
 import type { Admission } from "../admission.ts";
 import type { Caller } from "../caller.ts";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
-import type { Patience } from "../inspection/inspectors.ts";
-import type { Asked, AskedNode, LeaderQuestion } from "../inspection/leader-question.ts";
-import { ROWS, type RowsRequest } from "../inspection/rows-question.ts";
-import type { DeliveryOutcome, Handover } from "../leadership/outbox-shuffle.ts";
+import type { LeaderTimeout } from "../inspection/inspectors.ts";
+import type {
+  LeaderQuery,
+  LeaderQueryNode,
+  PartitionQueryRequest,
+} from "../inspection/leader-question.ts";
+import { ROWS_QUERY, type RowsRequest } from "../inspection/rows-question.ts";
+import type { DeliveryAcceptance, DeliveryOutcome } from "../leadership/outbox-shuffle.ts";
 import type { PartitionMetrics } from "../partition-metrics.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import {
@@ -19,14 +23,14 @@ import {
   digestReplyCodec,
   digestRequestCodec,
   forwardedRequestCodec,
-  SERVICES,
+  PARTITION_SERVICES,
 } from "./call-codec.ts";
-import { HomeBuckets, type HomeBucketsOptions } from "./home-buckets.ts";
+import { LocalBuckets, type LocalBucketsOptions } from "./home-buckets.ts";
 import { LeaderDirectory } from "./leader-directory.ts";
 import { LeaderRoute } from "./leader-route.ts";
 import { notFresh, PartitionService } from "./partition-service.ts";
 import { RemoteDeliveries } from "./remote-deliveries.ts";
-import { ForwardTables, RemoteTables } from "./remote-tables.ts";
+import { ForwardScanTables, RemoteTables } from "./remote-tables.ts";
 import type { RoutingObserver } from "./routing-observer.ts";
 
 /** The view of the other nodes that partitions need. */
@@ -55,13 +59,13 @@ export interface NodeLoads {
   readonly others: readonly number[];
 }
 
-export interface PartitionRouterOptions extends Pick<HomeBucketsOptions, "table" | "invoker"> {
+export interface PartitionRouterOptions extends Pick<LocalBucketsOptions, "table" | "invoker"> {
   readonly peers: PartitionPeers;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly metrics: PartitionMetrics;
   /** The parts of this node that query handlers use. */
-  readonly node: AskedNode;
+  readonly node: LeaderQueryNode;
   processor(partitionId: number): PartitionProcessor | undefined;
   holdAnswer(bytes: number): () => void;
 }
@@ -80,7 +84,7 @@ export class PartitionRouter {
   readonly #route: LeaderRoute;
   readonly #deliveries: RemoteDeliveries;
   /** Decides which new calls stay on this node. */
-  readonly home: HomeBuckets;
+  readonly localBuckets: LocalBuckets;
   #isClosed = false;
 
   constructor(options: PartitionRouterOptions) {
@@ -95,7 +99,7 @@ export class PartitionRouter {
       replicaOf: options.processor,
     });
     this.#directory = directory;
-    this.home = new HomeBuckets({
+    this.localBuckets = new LocalBuckets({
       ...options,
       isLedHere: (partitionId) => options.processor(partitionId)?.isLeader === true,
     });
@@ -128,7 +132,7 @@ export class PartitionRouter {
 
   /** Called when a local replica learns of a leader change. */
   wake(partitionId: number): void {
-    this.home.forget();
+    this.localBuckets.forget();
     this.#directory.wake(partitionId);
   }
 
@@ -152,18 +156,18 @@ export class PartitionRouter {
   submit(
     partitionId: number,
     request: PartitionRequest,
-    { deduplicationId, isRepeated, caller }: SubmissionFacts,
+    { deduplicationId, isRepeated, caller }: SubmissionOptions,
   ): Promise<PartitionReply> {
-    let asked = isRepeated ? notFresh(request) : request;
+    let current = isRepeated ? notFresh(request) : request;
     return this.#route.run<PartitionReply>({
       partitionId,
-      service: SERVICES.request,
+      service: PARTITION_SERVICES.request,
       codec: partitionReplyCodec,
-      runHere: (processor) => processor.submit(asked, deduplicationId, caller),
+      runHere: (processor) => processor.submit(current, deduplicationId, caller),
       payload: () =>
-        encode(forwardedRequestCodec, { partitionId, deduplicationId, request: asked }),
+        encode(forwardedRequestCodec, { partitionId, deduplicationId, request: current }),
       onRepeated: () => {
-        asked = notFresh(asked);
+        current = notFresh(current);
       },
       isRepeated,
       caller,
@@ -172,27 +176,31 @@ export class PartitionRouter {
   }
 
   /** Sends a query to the leader of a partition, on this node or another. */
-  ask<Request extends Asked, Answer>(
-    question: LeaderQuestion<Request, Answer>,
-    request: Request & Patience,
+  ask<Request extends PartitionQueryRequest, Answer>(
+    query: LeaderQuery<Request, Answer>,
+    request: Request & LeaderTimeout,
     signal: AbortSignal = new AbortController().signal,
   ): Promise<Answer> {
     const { node, peers } = this.#options;
     return this.#route.run<Answer>({
       partitionId: request.partitionId,
-      service: question.service,
-      codec: question.answer,
+      service: query.service,
+      codec: query.answer,
       runHere: (processor) =>
-        question.find(request, { node, processor, askedBy: peers.nodeId, signal }),
-      payload: () => encode(question.request, request),
+        query.find(request, { node, processor, callerNodeId: peers.nodeId, signal }),
+      payload: () => encode(query.request, request),
       onRepeated: () => undefined,
-      patienceMs: request.patienceMs,
+      leaderTimeoutMs: request.leaderTimeoutMs,
       signal,
     });
   }
 
   /** Sends outbox messages to the leader of the receiving partition, on this node or another. */
-  deliver(partitionId: number, command: CommandOf<"deliver">, outcome: DeliveryOutcome): Handover {
+  deliver(
+    partitionId: number,
+    command: CommandOf<"deliver">,
+    outcome: DeliveryOutcome,
+  ): DeliveryAcceptance {
     const processor = this.#options.processor(partitionId);
     if (processor?.isLeader) return processor.deliver(command, outcome) ? "ordered" : "refused";
     return this.#deliveries.deliver(partitionId, command, outcome) ? "alone" : "refused";
@@ -200,15 +208,15 @@ export class PartitionRouter {
 
   /** Returns the tables of a partition that another node leads. */
   remoteTables(partitionId: number, contents?: ContentReader): PartitionTables {
-    const read = (request: RowsRequest) => this.ask(ROWS, request);
-    return new ForwardTables(new RemoteTables(partitionId, read), partitionId, contents);
+    const read = (request: RowsRequest) => this.ask(ROWS_QUERY, request);
+    return new ForwardScanTables(new RemoteTables(partitionId, read), partitionId, contents);
   }
 
   /** Digest of a replica at an index; undefined if it has none, or cannot be reached. */
   async digestOf(node: number, state: DigestRequest): Promise<string | undefined> {
     const { peers, processor } = this.#options;
     if (node === peers.nodeId) return processor(state.partitionId)?.digests.find(state.index);
-    const target = { nodeId: node, service: SERVICES.digest };
+    const target = { nodeId: node, service: PARTITION_SERVICES.digest };
     try {
       const answer = await peers.calls.call(target, encode(digestRequestCodec, state), {
         timeoutMs: DIGEST_TIMEOUT_MS,
@@ -229,7 +237,7 @@ export class PartitionRouter {
       processor(state.partitionId)?.quarantine();
       return;
     }
-    const target = { nodeId: node, service: SERVICES.quarantine };
+    const target = { nodeId: node, service: PARTITION_SERVICES.quarantine };
     const options = { timeoutMs: QUARANTINE_TIMEOUT_MS };
     await peers.calls.call(target, encode(digestRequestCodec, state), options).catch(() => {
       // An unreachable replica cannot lead anyway.
@@ -238,7 +246,7 @@ export class PartitionRouter {
 }
 
 /** Options of a submission: how to retry it safely, and the caller that waits for its reply. */
-export interface SubmissionFacts {
+export interface SubmissionOptions {
   readonly deduplicationId: string | undefined;
   readonly isRepeated: boolean;
   readonly caller: Caller | undefined;

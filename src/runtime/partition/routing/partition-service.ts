@@ -7,8 +7,8 @@ import { partitionReplyCodec } from "#core/records/reply-codec";
 import type { Admission } from "../admission.ts";
 import type { Caller } from "../caller.ts";
 import type { PartitionRequest } from "../client.ts";
-import type { AskedNode } from "../inspection/leader-question.ts";
-import { LEADER_QUESTIONS } from "../inspection/leader-questions.ts";
+import type { LeaderQueryNode } from "../inspection/leader-question.ts";
+import { LEADER_QUERIES } from "../inspection/leader-questions.ts";
 import { refusalOf } from "../leadership/refusals.ts";
 import { type PartitionMetrics, requestStatusOf } from "../partition-metrics.ts";
 import type { PartitionProcessor } from "../processor.ts";
@@ -24,11 +24,11 @@ import {
   type ForwardedRequest,
   forwardedRequestCodec,
   isRefusal,
-  SERVICES,
+  PARTITION_SERVICES,
 } from "./call-codec.ts";
 import { checkDelivery, checkRequest } from "./incoming-check.ts";
 import type { LeaderDirectory } from "./leader-directory.ts";
-import { LostAnswers } from "./lost-answers.ts";
+import { ReplyCache } from "./lost-answers.ts";
 import type { RoutingObserver } from "./routing-observer.ts";
 
 export interface PartitionServiceOptions {
@@ -39,7 +39,7 @@ export interface PartitionServiceOptions {
   readonly directory: LeaderDirectory;
   readonly observer: RoutingObserver;
   readonly metrics: PartitionMetrics;
-  readonly node: AskedNode;
+  readonly node: LeaderQueryNode;
   readonly caches?: ContentCaches | undefined;
   readonly admission?: Admission | undefined;
   processor(partitionId: number): PartitionProcessor | undefined;
@@ -53,34 +53,34 @@ const TAKEOVER_WAIT_MS = 1_000;
 /** Handles other nodes' requests and queries to the partitions that this node leads. */
 export class PartitionService {
   readonly #options: PartitionServiceOptions;
-  readonly #answers: LostAnswers;
+  readonly #answers: ReplyCache;
 
   constructor(options: PartitionServiceOptions) {
     this.#options = options;
-    this.#answers = new LostAnswers(options);
+    this.#answers = new ReplyCache(options);
     options.caches?.onDrop((isDestroyed) => this.#answers.forgetDestroyed(isDestroyed));
   }
 
   /** Registers the services; once per node. */
   register(calls: NodeCalls): void {
-    calls.register(SERVICES.request, (payload, _node, call) => {
+    calls.register(PARTITION_SERVICES.request, (payload, _node, call) => {
       call.whileWaiting?.((bytes) => this.#options.holdAnswer(bytes));
       return this.#admit(decode(forwardedRequestCodec, payload), call);
     });
-    calls.register(SERVICES.deliver, (payload) => this.#deliver(payload));
-    for (const question of LEADER_QUESTIONS) {
-      calls.register(question.service, (payload, askedBy, call) => {
+    calls.register(PARTITION_SERVICES.deliver, (payload) => this.#deliver(payload));
+    for (const query of LEADER_QUERIES) {
+      calls.register(query.service, (payload, callerNodeId, call) => {
         const caller = new AbortController();
         call.onAbandoned(() => caller.abort());
-        const request = decode(question.request, payload);
-        const place = { node: this.#options.node, askedBy, signal: caller.signal };
-        return this.#asLeader(request.partitionId, question.answer, (processor) =>
-          question.find(request, { ...place, processor }),
+        const request = decode(query.request, payload);
+        const context = { node: this.#options.node, callerNodeId, signal: caller.signal };
+        return this.#asLeader(request.partitionId, query.answer, (processor) =>
+          query.find(request, { ...context, processor }),
         );
       });
     }
-    calls.register(SERVICES.digest, (payload) => this.#digest(payload));
-    calls.register(SERVICES.quarantine, (payload) => this.#quarantine(payload));
+    calls.register(PARTITION_SERVICES.digest, (payload) => this.#digest(payload));
+    calls.register(PARTITION_SERVICES.quarantine, (payload) => this.#quarantine(payload));
   }
 
   /** Applies admission control to new invocations. All other requests bypass it. */
@@ -113,20 +113,20 @@ export class PartitionService {
   }
 
   #request(forwarded: ForwardedRequest, caller: Caller): Promise<Uint8Array> {
-    const { partitionId, request: asked } = forwarded;
+    const { partitionId, request: received } = forwarded;
     // A plain call has no deduplication id: its invocation id identifies its retries.
-    const plain = asked.kind === "append-invocation" ? "" : undefined;
+    const plain = received.kind === "append-invocation" ? "" : undefined;
     const { deduplicationId = plain } = forwarded;
     this.#options.observer.onServed();
     // A request that must wait for this node to lead may meanwhile be retried and accepted
     // elsewhere.
     const isOnTime = this.#options.processor(partitionId)?.isLeader === true;
-    const request = isOnTime ? asked : notFresh(asked);
+    const request = isOnTime ? received : notFresh(received);
     const name = this.#answers.nameOf(request, deduplicationId);
     const known = name === undefined ? undefined : this.#answers.find(name);
     if (known !== undefined) return Promise.resolve(known);
     const waiting = name === undefined ? caller : this.#answers.outwait(caller);
-    const isKept = name !== undefined && (deduplicationId !== "" || isOneCall(asked));
+    const isKept = name !== undefined && (deduplicationId !== "" || isOneCall(received));
     return this.#asLeader(partitionId, partitionReplyCodec, async (processor) => {
       const { metrics } = this.#options;
       try {
@@ -202,9 +202,9 @@ export class PartitionService {
  * Returns true if no other call can have the same id. Nodes of earlier versions do not distinguish
  * a retried call from another call with the same key.
  */
-function isOneCall(asked: PartitionRequest): boolean {
-  if (asked.kind !== "append-invocation") return false;
-  return asked.fresh || deriveInvocationId(asked.request) === undefined;
+function isOneCall(received: PartitionRequest): boolean {
+  if (received.kind !== "append-invocation") return false;
+  return received.fresh || deriveInvocationId(received.request) === undefined;
 }
 
 /**

@@ -2,7 +2,12 @@ import { encode } from "#base/wire-codec";
 import type { NodeCalls } from "#cluster";
 import type { CommandOf } from "#core/state-machine/index";
 import type { DeliveryOutcome } from "../leadership/outbox-shuffle.ts";
-import { decodeAnswer, deliveryAnswerCodec, deliveryCodec, SERVICES } from "./call-codec.ts";
+import {
+  decodeAnswer,
+  deliveryAnswerCodec,
+  deliveryCodec,
+  PARTITION_SERVICES,
+} from "./call-codec.ts";
 import type { LeaderDirectory } from "./leader-directory.ts";
 
 /** Sends messages of an outbox to leaders on other nodes. */
@@ -27,7 +32,7 @@ export class RemoteDeliveries {
     }
     const payload = encode(deliveryCodec, { partitionId, command });
     this.#calls
-      .call({ nodeId: node, service: SERVICES.deliver }, payload, {})
+      .call({ nodeId: node, service: PARTITION_SERVICES.deliver }, payload, {})
       .then((answer) => this.#takeAnswer(partitionId, { node, answer, outcome }))
       .catch(() => this.#takeFailure(partitionId, node, outcome));
     return true;

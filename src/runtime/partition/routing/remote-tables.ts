@@ -13,7 +13,7 @@ const LATEST_ENTRIES_MAX = 2_048;
 const LATEST_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Partition tables on top of `RemoteTables`, which can only be scanned forwards. */
-export class ForwardTables extends PartitionTables {
+export class ForwardScanTables extends PartitionTables {
   /** Reads the whole journal, and yields only its last entries, newest first. */
   override async *latestEntries(id: Uint8Array): AsyncIterable<JournalEntry> {
     const latest: JournalEntry[] = [];
@@ -55,11 +55,11 @@ export class RemoteTables implements KeyValueReader {
 
   async scan(range: KeyRange, options: ScanOptions = {}): Promise<KeyValueRow[]> {
     const rows: KeyValueRow[] = [];
-    let room = options.bytesMax ?? Number.POSITIVE_INFINITY;
+    let bytesLeft = options.bytesMax ?? Number.POSITIVE_INFINITY;
     for await (const row of this.iterate(range, options)) {
       rows.push(row);
-      room -= row.value.length;
-      if (room <= 0) break;
+      bytesLeft -= row.value.length;
+      if (bytesLeft <= 0) break;
     }
     return rows;
   }

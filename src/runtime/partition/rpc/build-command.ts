@@ -21,7 +21,7 @@ import type { SchemaView } from "#runtime/schema/index";
 import { lacksScope } from "#runtime/schema/scope-rule";
 import type { Encryption } from "#security/encryption/index";
 import type { DeploymentChoice, PartitionReply, PartitionRequest } from "../client.ts";
-import { buildChange, buildPutSchedule } from "./build-schedule-command.ts";
+import { buildPutSchedule, buildScheduleChange } from "./build-schedule-command.ts";
 import type { ReadRequest } from "./find-answer.ts";
 import { findOpenPermits } from "./open-permits.ts";
 import { findOpenWriters } from "./open-writers.ts";
@@ -31,7 +31,7 @@ import { findRerunFlow } from "./rerun-flow.ts";
  * The sources that the leader consults to build a command, so that applying it needs none of them.
  */
 export interface BuildContext {
-  read<T>(question: (state: PartitionState) => T): T | Promise<T>;
+  read<T>(query: (state: PartitionState) => T): T | Promise<T>;
   readonly schema: SchemaView;
   readonly encryption?: Encryption | undefined;
   readonly builtIn?: BuiltInCalls | undefined;
@@ -122,7 +122,8 @@ export function buildCommand(
       return buildPutSchedule(request, context);
     case "change-schedule": {
       const status = context.read((state) => state.schedules.get(request.scheduleId));
-      const build = (found: ScheduleStatus | undefined) => buildChange(request, context, found);
+      const build = (found: ScheduleStatus | undefined) =>
+        buildScheduleChange(request, context, found);
       return status instanceof Promise ? status.then(build) : build(status);
     }
     default:

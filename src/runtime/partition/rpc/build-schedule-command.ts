@@ -28,7 +28,7 @@ export function buildPutSchedule(
  * Builds the command for an operator's change to a schedule, resolved against registry and
  * calendar.
  */
-export function buildChange(
+export function buildScheduleChange(
   { kind, scheduleId, change }: RequestOf<"change-schedule">,
   context: BuildContext,
   status: ScheduleStatus | undefined,

@@ -32,7 +32,7 @@ type Need = readonly [feature: FormatFeature, what: string];
  * The subject that a restricted token is checked against: a target, an invocation, or the whole
  * cluster, which such a token may not use.
  */
-export type Owner = RestrictedTarget | { readonly invocationId: InvocationId } | "cluster";
+export type RequestOwner = RestrictedTarget | { readonly invocationId: InvocationId } | "cluster";
 
 interface RequestKind<Of> {
   /** Encrypts the user data in the request. */
@@ -45,7 +45,7 @@ interface RequestKind<Of> {
   readonly format: ((request: Of) => Need | undefined) | "first" | "leader";
   /** Returns the ids to validate before a request from another node goes into the log. */
   ids(request: Of): readonly InvocationId[];
-  owner(request: Of): Owner;
+  owner(request: Of): RequestOwner;
   /** True if the request calls, signals or waits for its owner, so a paused cluster refuses it. */
   readonly isHeld: boolean;
   /**
@@ -185,7 +185,7 @@ interface AnyKind extends Omit<RequestKind<PartitionRequest>, "contents"> {
   readonly contents: Encrypt<PartitionRequest> | "none";
 }
 
-export function kindOf({ kind }: PartitionRequest): AnyKind {
+export function requestKindOf({ kind }: PartitionRequest): AnyKind {
   return REQUEST_KINDS[kind] as AnyKind;
 }
 
@@ -195,7 +195,7 @@ export function kindOf({ kind }: PartitionRequest): AnyKind {
  * @throws ServerError `KEY_DESTROYED`
  */
 export const encryptRequest: Encrypt<LoggedRequest> = (request, encryption, store) => {
-  const { contents } = kindOf(request);
+  const { contents } = requestKindOf(request);
   return contents === "none" ? request : contents(request, encryption, store);
 };
 
@@ -205,7 +205,7 @@ export const encryptRequest: Encrypt<LoggedRequest> = (request, encryption, stor
  * @throws ServerError `UPGRADE_UNFINISHED`
  */
 export function requireFormat(request: PartitionRequest, released: number): void {
-  const { format } = kindOf(request);
+  const { format } = requestKindOf(request);
   const need = typeof format === "string" ? undefined : format(request);
   if (need === undefined || allows(released, need[0])) return;
   throw new ServerError("UPGRADE_UNFINISHED", `${need[1]} after "stet cluster finish-upgrade"`);

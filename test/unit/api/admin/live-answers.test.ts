@@ -31,7 +31,7 @@ afterEach(() => leaving.abort());
 const clientOf = (known: string, waitMs = 10_000): LiveClient => {
   return { known, waitMs, signal: leaving.signal };
 };
-const change = () => feed.tell(["inv_1" as InvocationId], true);
+const change = () => feed.notify(["inv_1" as InvocationId], true);
 
 test("all who wait get the next answer, which is made once, after a change", async () => {
   const { etag } = await live.answer(question, true);

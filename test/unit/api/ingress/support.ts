@@ -133,7 +133,7 @@ export class FakeSchema implements SchemaView {
 
 /** Answers as it is told, and remembers what it was asked. */
 export class FakePartitions implements PartitionClient {
-  homeBuckets(): undefined {}
+  localBuckets(): undefined {}
 
   readonly requests: PartitionRequest[] = [];
   /** Replaces the default answers. */

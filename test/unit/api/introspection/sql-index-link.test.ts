@@ -4,9 +4,9 @@ import { SqlIndexLink } from "#api/introspection/sql-index/index-link";
 import type { ToSqlIndex } from "#api/introspection/sql-index/index-protocol";
 import type { Logger } from "#base/logger";
 import { eventually } from "#fixtures/eventually";
-import type { InvocationFeed } from "#runtime/partition/index";
+import type { SqlIndexFeed } from "#runtime/partition/index";
 
-type Listener = Parameters<InvocationFeed["begin"]>[0];
+type Listener = Parameters<SqlIndexFeed["begin"]>[0];
 
 const MEBIBYTE = 1024 * 1024;
 
@@ -31,7 +31,7 @@ async function begin(busyShare?: () => number) {
   const warn = vi.fn();
   const link = new SqlIndexLink({
     // What the link uses of it.
-    feed: feed as unknown as InvocationFeed,
+    feed: feed as unknown as SqlIndexFeed,
     logger: { warn } as unknown as Logger,
     busyShare,
     post: (message) => posted.push(message),

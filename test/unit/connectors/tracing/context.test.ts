@@ -6,7 +6,7 @@ import {
   traceContextOf,
   traceHeadersOf,
 } from "#core/model/index";
-import { withNotes } from "#runtime/partition/leadership/event-notes";
+import { adaptEventsToFormat } from "#runtime/partition/leadership/event-notes";
 import {
   type BuildContext,
   buildCommand,
@@ -44,7 +44,7 @@ test.for([
     const request = { kind: "append-invocation", request: { traceParent: `${PARENT}\na=1` } };
     const context = { format, isReplicated: () => false } as BuildContext;
 
-    const [noted] = withNotes([event as AttemptEvent], format) as readonly unknown[];
+    const [noted] = adaptEventsToFormat([event as AttemptEvent], format) as readonly unknown[];
     const built = await buildCommand(request as LoggedRequest, context);
 
     expect((noted as typeof event).command.call.traceParent).toBe(ofCall);

@@ -39,7 +39,7 @@ import {
 } from "#fixtures/partition-commands";
 import { ingest } from "#fixtures/partition-producers";
 import { loadNamedRows } from "#runtime/partition/named-rows";
-import { INITIAL_FACTS } from "#runtime/partition-store/facts";
+import { INITIAL_METADATA } from "#runtime/partition-store/facts";
 
 const DAY_MS = KEPT.completionMs;
 const ONE = local("one");
@@ -331,11 +331,11 @@ test("without the rule, nothing is stored, and events keep the ids of their lead
 
 test("merged partitions keep lineages on, and know the latest purge", () => {
   const sources = [
-    { ...INITIAL_FACTS, rules: [LINEAGES], purgedUpToMs: 9 },
-    { ...INITIAL_FACTS, rules: RULES, purgedUpToMs: 5 },
+    { ...INITIAL_METADATA, rules: [LINEAGES], purgedUpToMs: 9 },
+    { ...INITIAL_METADATA, rules: RULES, purgedUpToMs: 5 },
   ];
 
-  const { rules, purgedUpToMs } = mergeFacts(sources, INITIAL_FACTS);
+  const { rules, purgedUpToMs } = mergeFacts(sources, INITIAL_METADATA);
 
   expect([rules.at(-1), purgedUpToMs]).toEqual([LINEAGES, 9]);
 });

@@ -11,9 +11,12 @@ import {
 import type { Command } from "#core/state-machine/index";
 import { effectsOf, TestPartition } from "#fixtures/partition";
 import { requestId, schedule } from "#fixtures/partition-commands";
-import { planTurn } from "#runtime/partition/leadership/schedule-runner";
+import { planScheduleTurn } from "#runtime/partition/leadership/schedule-runner";
 import type { BuildContext, BuiltCommand } from "#runtime/partition/rpc/build-command";
-import { buildChange, buildPutSchedule } from "#runtime/partition/rpc/build-schedule-command";
+import {
+  buildPutSchedule,
+  buildScheduleChange,
+} from "#runtime/partition/rpc/build-schedule-command";
 
 const MINUTE_MS = 60_000;
 const START_MS = 10_000 * MINUTE_MS;
@@ -62,7 +65,7 @@ class Scene {
       return this.#applyBuilt(buildPutSchedule(put, context));
     }
     const request = { kind: "change-schedule", scheduleId, change: { kind: action } } as const;
-    return this.#applyBuilt(buildChange(request, context, await this.read()));
+    return this.#applyBuilt(buildScheduleChange(request, context, await this.read()));
   }
 
   /** What the leader does when a timer has fired. */
@@ -71,7 +74,7 @@ class Scene {
       const status = await this.read();
       const [wakeMs, nowMs] = [wakeTimeOf(status) ?? Infinity, this.#partition.nowMs];
       if (wakeMs > nowMs) return;
-      const turns = [{ scheduleId, wakeMs, ...planTurn(status, nowMs, context) }];
+      const turns = [{ scheduleId, wakeMs, ...planScheduleTurn(status, nowMs, context) }];
       await this.#apply({ kind: "fire-schedules", turns });
     }
   }

@@ -19,7 +19,7 @@ import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { planAttempt } from "#runtime/invoker/attempt-plan";
 import { CallResolver } from "#runtime/invoker/call-resolver";
 import type { AttemptInput } from "#runtime/invoker/index";
-import { type RuleBook, SchemaRegistry, SchemaSnapshot } from "#runtime/schema/index";
+import { type RuleDocument, SchemaRegistry, SchemaSnapshot } from "#runtime/schema/index";
 import { Encryption } from "#security/encryption/encryption";
 import { activateKeys, createKeyDocument, keyRingOf } from "#security/encryption/key-book";
 import {
@@ -32,7 +32,7 @@ import {
 type Metadata = Readonly<Record<string, string>>;
 
 const json = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
-const NO_RULES = { rules: [] } as unknown as RuleBook;
+const NO_RULES = { rules: [] } as unknown as RuleDocument;
 const TOKENS = { "stet.limit": "openai/{$.tenant}", "stet.cost": "tokens={$.max}, images=2" };
 
 async function start(format = 5) {
@@ -291,7 +291,7 @@ describe("registration", () => {
       { pattern: "Model", concurrency: 2 },
       ofHandler,
     ]);
-    const book = { rules: [{ pattern: "Model" }] } as unknown as RuleBook;
+    const book = { rules: [{ pattern: "Model" }] } as unknown as RuleDocument;
     expect(declaredRules(book, registry.view())).toMatchObject([ofHandler]);
 
     await register({}, { "stet.concurrency": "2" }, "L".repeat(50));

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import type { Logger } from "#base/logger";
 import { type DeploymentId, failureOf, type InvocationId } from "#core/model/index";
-import { type FailedAttempt, FailureLog } from "#runtime/invoker/failure-log";
+import { FailureLog, type LoggedFailure } from "#runtime/invoker/failure-log";
 
 const PERIOD_MS = 10_000;
 
@@ -39,7 +39,7 @@ class Harness {
     for (const run of this.#timers.splice(0)) run();
   }
 
-  fail(invocation: string, overrides: Partial<FailedAttempt> & { code?: string } = {}): void {
+  fail(invocation: string, overrides: Partial<LoggedFailure> & { code?: string } = {}): void {
     const { code = "RT0007", ...rest } = overrides;
     this.log.note({
       invocationId: invocation as InvocationId,

@@ -1,10 +1,13 @@
 /** A call of `stet.objects` is held until its answer is there, and so is all that follows it. */
 import { expect, test } from "vitest";
-import type { BuiltInAnswer } from "#runtime/invoker/index";
+import type { BuiltInCallResult } from "#runtime/invoker/index";
 import { FakeNode } from "./fake-node.ts";
 import { call, END, output, sleep } from "./messages.ts";
 
-const PAGE: BuiltInAnswer = { kind: "answered", result: { kind: "success", value: Buffer.of(1) } };
+const PAGE: BuiltInCallResult = {
+  kind: "answered",
+  result: { kind: "success", value: Buffer.of(1) },
+};
 const list = (id: number) =>
   call({
     ...{ serviceName: "stet.objects", handlerName: "list" },
@@ -12,9 +15,9 @@ const list = (id: number) =>
   });
 
 function start(countsAppliedReports = false) {
-  const asked: PromiseWithResolvers<BuiltInAnswer>[] = [];
+  const asked: PromiseWithResolvers<BuiltInCallResult>[] = [];
   const lookUp = () => {
-    const each = Promise.withResolvers<BuiltInAnswer>();
+    const each = Promise.withResolvers<BuiltInCallResult>();
     asked.push(each);
     return each.promise;
   };

@@ -5,7 +5,7 @@ import type { ManifestOptions } from "#core/model/index";
 import { invocationContentType } from "#core/service-protocol/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { LambdaTransport, type Transport } from "#runtime/invoker/index";
-import { type HandlerPlace, resolveHandler } from "#runtime/schema/resolve";
+import { type DeployedHandler, resolveHandler } from "#runtime/schema/resolve";
 import { FakeNode } from "./fake-node.ts";
 import { END, output } from "./messages.ts";
 
@@ -89,7 +89,11 @@ describe("a deployment that answers each request once", () => {
     ([options, minutes]) => {
       const node = new FakeNode();
       const deployment = { protocolMode: "request-response" } as const;
-      const place = { deployment, service: { options }, handler: { options: {} } } as HandlerPlace;
+      const place = {
+        deployment,
+        service: { options },
+        handler: { options: {} },
+      } as DeployedHandler;
       node.schema.addDeployment(deployment);
       node.schema.options = resolveHandler(place, STANDARD_SCHEMA_DEFAULTS).options;
       const id = node.invoke();

@@ -1,16 +1,16 @@
 import { describe, expect, test } from "vitest";
-import { Quota, type Waiting } from "#runtime/invoker/quota";
+import { SlotQuota, type SlotWaiter } from "#runtime/invoker/quota";
 
 /** Somebody who wants a slot, and keeps it unless `start` says otherwise. */
 function waiting(
   start: () => void,
   { service = "S", partitionId = 0 }: { service?: string; partitionId?: number } = {},
-): Waiting {
+): SlotWaiter {
   return { service, partitionId, start, line: undefined, before: undefined, behind: undefined };
 }
 
 /** Asks for slots by name; the part before the colon is the service, the number the partition. */
-function ask(quota: Quota, log: string[], names: readonly string[]): void {
+function ask(quota: SlotQuota, log: string[], names: readonly string[]): void {
   for (const name of names) {
     const [service = "", partitionId = "0"] = name.split(":");
     const start = () => void log.push(name);
@@ -21,7 +21,7 @@ function ask(quota: Quota, log: string[], names: readonly string[]): void {
 describe("slots", () => {
   test("are given out in order of arrival", () => {
     const log: string[] = [];
-    const quota = new Quota(2);
+    const quota = new SlotQuota(2);
     for (const name of ["a", "b", "c", "d"]) quota.acquire(waiting(() => void log.push(name)));
     expect(log).toEqual(["a", "b"]);
 
@@ -33,7 +33,7 @@ describe("slots", () => {
 
   test("beyond the limit of a service are left to others, and not counted as lacking", () => {
     const log: string[] = [];
-    const quota = new Quota(10, (service) => (service === "slow" ? 1 : undefined));
+    const quota = new SlotQuota(10, (service) => (service === "slow" ? 1 : undefined));
     ask(quota, log, ["slow:0", "slow:1", "other"]);
     expect({ log, waiting: quota.waitingCount }).toEqual({ log: ["slow:0", "other"], waiting: 0 });
 
@@ -44,7 +44,7 @@ describe("slots", () => {
 
   test("are not given to who has stopped waiting", () => {
     const log: string[] = [];
-    const quota = new Quota(1);
+    const quota = new SlotQuota(1);
     const gone = waiting(() => void log.push("gone"));
     quota.acquire(waiting(() => void log.push("a")));
     quota.acquire(gone);
@@ -60,7 +60,7 @@ describe("slots", () => {
   });
 
   test("that are released while their holder starts cause no recursion", () => {
-    const quota = new Quota(1);
+    const quota = new SlotQuota(1);
     let startedCount = 0;
     const start = () => {
       startedCount++;
@@ -79,7 +79,7 @@ describe("slots", () => {
 describe("turns", () => {
   test("go around between services", () => {
     const log: string[] = [];
-    const quota = new Quota(1);
+    const quota = new SlotQuota(1);
     ask(quota, log, ["busy", "busy", "busy", "busy", "rare", "busy"]);
 
     for (let i = 0; i < 3; i++) quota.release("busy");
@@ -89,7 +89,7 @@ describe("turns", () => {
 
   test("go around between partitions of a service", () => {
     const log: string[] = [];
-    const quota = new Quota(1);
+    const quota = new SlotQuota(1);
     ask(quota, log, ["S:1", "S:1", "S:1", "S:1", "S:2"]);
 
     for (let i = 0; i < 3; i++) quota.release("S");
@@ -99,7 +99,7 @@ describe("turns", () => {
 
   test("leave some slots of many to others, however much of a service runs", () => {
     const log: string[] = [];
-    const quota = new Quota(1000);
+    const quota = new SlotQuota(1000);
     ask(quota, log, ["rare"]);
     ask(
       quota,
@@ -115,7 +115,7 @@ describe("turns", () => {
 
   test.each([1, 2, 60])("leave nothing unused of %i slots", (slotCount) => {
     const log: string[] = [];
-    const quota = new Quota(slotCount);
+    const quota = new SlotQuota(slotCount);
     ask(quota, log, ["rare"]);
     quota.release("rare");
 
@@ -129,7 +129,7 @@ describe("turns", () => {
   });
 
   test("of one service alone leave nothing unused", () => {
-    const quota = new Quota(1000);
+    const quota = new SlotQuota(1000);
 
     ask(
       quota,

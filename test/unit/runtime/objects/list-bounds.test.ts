@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { fieldsOf, listsOf, noteRule, ObjectPartition } from "#fixtures/object-partition";
 import { PARTITION_ID, TestPartition } from "#fixtures/partition";
 import { type ListInspectorOptions, listInspector } from "#runtime/objects/list-inspector";
-import type { SpaceAnswer } from "#runtime/objects/list-query";
+import type { PartitionListResponse } from "#runtime/objects/list-query";
 import { readQuery } from "#runtime/objects/read-query";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { Encryption } from "#security/encryption/encryption";
@@ -20,7 +20,7 @@ function leaderOf({ partition }: ObjectPartition, encryption?: Encryption) {
   const ask = (space: string, asked: object = {}) => {
     const query = { ...readQuery(asked, fieldsOf("a, b")), service: "Note", space };
     const inspected = { partitionId: PARTITION_ID } as InspectedPartition;
-    return inspector(inspected, query) as Promise<SpaceAnswer>;
+    return inspector(inspected, query) as Promise<PartitionListResponse>;
   };
   return { ask, time };
 }

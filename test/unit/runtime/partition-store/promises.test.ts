@@ -154,7 +154,7 @@ describe("a promise of the tables", () => {
   test("tables are whole when they are opened", async () => {
     const engine = new MemoryEngine();
     const batch = new WriteBatch();
-    putMarker(batch, PARTITION_ID, { isRestoring: true, replicaId: 1, setBacks: [] });
+    putMarker(batch, PARTITION_ID, { isRestoring: true, replicaId: 1, rollbacks: [] });
     await engine.write(batch);
     const message = "tables are whole when they are opened (partition 3)";
     await expect(TestPartition.open(CRAMPED, engine)).rejects.toThrow(message);

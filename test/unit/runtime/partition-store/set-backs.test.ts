@@ -45,7 +45,7 @@ async function crash(): Promise<void> {
 describe("a replica that goes on alone", () => {
   test("keeps the numbers of what its log has, and goes on above all others", async () => {
     send(5);
-    await partition.store.noteSetBack(8, NOW_MS);
+    await partition.store.recordRollback(8, NOW_MS);
     expect(send(8)).toEqual([6, 7, 8]);
     const [first, second] = send(10) as [number, number];
     expect(first).toBeGreaterThan(sequenceAfterLoss(8, NOW_MS - DAY_MS) + 1_000_000);
@@ -54,7 +54,7 @@ describe("a replica that goes on alone", () => {
 
   test("does so behind an entry that is no record", async () => {
     send(5);
-    await partition.store.noteSetBack(8, NOW_MS);
+    await partition.store.recordRollback(8, NOW_MS);
     send(7);
     partition.store.begin(10);
     const sequence = partition.store.outbox.add({ kind: "kill", targetId: local("target") });
@@ -64,7 +64,7 @@ describe("a replica that goes on alone", () => {
   test.each([0, 5, 8, 10])("gives the same numbers when it crashes after record %i", async (at) => {
     send(5);
     await partition.flush();
-    await partition.store.noteSetBack(8, NOW_MS);
+    await partition.store.recordRollback(8, NOW_MS);
     const given = [1, 2, 3, 4, 5, ...send(12)];
     await crash();
     send(Math.max(at, 5));
@@ -77,9 +77,9 @@ describe("a replica that goes on alone", () => {
   test("does not forget the first time when it is chosen again, and crashes", async () => {
     send(5);
     await partition.flush();
-    await partition.store.noteSetBack(5, NOW_MS);
+    await partition.store.recordRollback(5, NOW_MS);
     const first = send(8);
-    await partition.store.noteSetBack(8, NOW_MS);
+    await partition.store.recordRollback(8, NOW_MS);
     const second = send(12);
     expect(second[0]).toBeGreaterThan((first.at(-1) ?? 0) + 1_000_000);
     await crash();
@@ -87,10 +87,10 @@ describe("a replica that goes on alone", () => {
   });
 
   test("is above what it sent before it lost everything", async () => {
-    await partition.store.noteSetBack(0, NOW_MS);
+    await partition.store.recordRollback(0, NOW_MS);
     const [before = 0] = send(1);
     const empty = await TestPartition.open(ROOMY, new MemoryEngine());
-    await empty.store.noteSetBack(0, NOW_MS + 1_000);
+    await empty.store.recordRollback(0, NOW_MS + 1_000);
     expect(send(1, empty.store)[0]).toBeGreaterThan(before + 100_000);
   });
 
@@ -101,7 +101,7 @@ describe("a replica that goes on alone", () => {
     const other = new MemoryEngine();
     await preparePartition(other, PARTITION_ID, REPLICA);
     const { store } = await TestPartition.open(ROOMY, other);
-    await store.noteSetBack(6, NOW_MS);
+    await store.recordRollback(6, NOW_MS);
     await restorePartition(other, PARTITION_ID, { blocks: readBlocks(image.chunks()), index: 5 });
     await image.close();
     const restored = await TestPartition.open(ROOMY, other);
@@ -111,7 +111,7 @@ describe("a replica that goes on alone", () => {
   });
 
   test("leaves nothing of that to another replica", async () => {
-    await partition.store.noteSetBack(3, NOW_MS);
+    await partition.store.recordRollback(3, NOW_MS);
     await preparePartition(engine, PARTITION_ID, REPLICA + 1);
     partition = await TestPartition.open(ROOMY, engine);
     expect(send(5)).toEqual([1, 2, 3, 4, 5]);
@@ -142,7 +142,7 @@ describe("a partition that is restored from an image", () => {
   test("is above an earlier recovery that the image does not know of", async () => {
     send(5);
     const restored = await restore(NOW_MS);
-    await partition.store.noteSetBack(5, NOW_MS - DAY_MS);
+    await partition.store.recordRollback(5, NOW_MS - DAY_MS);
     const recovered = send(100).at(-1) ?? 0;
     expect(send(6, restored.store)[0]).toBeGreaterThan(recovered);
   });

@@ -4,7 +4,7 @@ import { decode, encode, field, message, uint } from "#base/wire-codec";
 import { MemoryEngine, WriteBatch } from "#engine";
 import { PARTITION_ID, TestPartition } from "#fixtures/partition";
 import { invoke, local } from "#fixtures/partition-commands";
-import { factsCodec, INITIAL_FACTS } from "#runtime/partition-store/facts";
+import { INITIAL_METADATA, partitionMetadataCodec } from "#runtime/partition-store/facts";
 import { TABLES, tablePrefix } from "#runtime/partition-store/keys";
 
 interface Versions {
@@ -48,8 +48,8 @@ test("a store of a newer format, for newer builds only, is refused", async () =>
 });
 
 test("a store of a newer format that only added fields is read", async () => {
-  const facts = { ...INITIAL_FACTS, appliedIndex: 7, formatVersion: 90, minReaderVersion: 1 };
-  const engine = await storeOf(encode(factsCodec, facts));
+  const facts = { ...INITIAL_METADATA, appliedIndex: 7, formatVersion: 90, minReaderVersion: 1 };
+  const engine = await storeOf(encode(partitionMetadataCodec, facts));
 
   const partition = await TestPartition.open(undefined, engine);
 

@@ -62,7 +62,7 @@ test("a run that begins to wait has changed, though no record says so", async ()
   await cluster.node(1).invoker.whenRunning(id);
   const told = await Promise.all(readers.map((reader) => hear(reader, id)));
   await cluster.pass(300);
-  for (const reader of readers) if (reader.hasNews) await reader.next();
+  for (const reader of readers) if (reader.hasChanges) await reader.next();
 
   cluster.node(1).invoker.wait(id);
 
@@ -87,12 +87,12 @@ test("readers are told when their node is cut off from the others", async () => 
   const reader = cluster.node(3).host.clusterChanges.subscribe();
   await begin([reader], 4);
   await cluster.pass(300);
-  if (reader.hasNews) await reader.next();
+  if (reader.hasChanges) await reader.next();
 
   cluster.crash(3);
   await send(0, "unheard");
 
-  await until(() => reader.hasNews);
+  await until(() => reader.hasChanges);
   expect(await reader.next()).toMatchObject({ isPartial: true });
   reader.close();
 });

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { FakeCluster, idIn } from "#fixtures/partition-cluster";
 import { bytes, request, target } from "#fixtures/partition-commands";
-import { InvocationFollower, markOf } from "#runtime/partition/index";
+import { ProgressFollower, progressMarkOf } from "#runtime/partition/index";
 
 const SIGNALS = 12;
 const NOTHING_KNOWN = { incarnation: undefined, entryCount: 0, mark: undefined };
@@ -22,7 +22,7 @@ test("a follower at any node loses and repeats nothing while leaders change", as
   const asked = { kind: "append-invocation", request: content, mode: "send" } as const;
   await cluster.node(1).host.request(id, { ...asked, fresh: true });
   const bodies: string[] = [];
-  const follower = new InvocationFollower(cluster.node(3).host, id, NOTHING_KNOWN);
+  const follower = new ProgressFollower(cluster.node(3).host, id, NOTHING_KNOWN);
   const signal = new AbortController().signal;
   const following = (async () => {
     while (bodies.length < SIGNALS + 1) {
@@ -62,7 +62,7 @@ test("one who leaves frees what waits for news", async () => {
   });
   if (first === undefined) throw new Error("The invocation is gone");
   const client = new AbortController();
-  const known = { incarnation: first.incarnation, entryCount: 1, mark: markOf(first) };
+  const known = { incarnation: first.incarnation, entryCount: 1, mark: progressMarkOf(first) };
   const waiting = host.progress({ invocationId: id, known }, client.signal);
   client.abort();
   await expect(waiting).rejects.toMatchObject({ code: "REQUEST_ABORTED" });
@@ -77,7 +77,7 @@ test("one who follows a run hears that another one has its id", async () => {
     const asked = { kind: "append-invocation", request: content, mode: "call" } as const;
     await host.request(id, { ...asked, fresh: false });
   };
-  const follower = new InvocationFollower(host, id, NOTHING_KNOWN);
+  const follower = new ProgressFollower(host, id, NOTHING_KNOWN);
   await run();
   expect(await follower.next(signal)).toMatchObject({ kind: "progress" });
 

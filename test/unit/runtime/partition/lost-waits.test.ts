@@ -8,9 +8,9 @@ import type { InspectionRequest, PartitionInspection } from "#runtime/partition/
 import { findLostWaits } from "#runtime/partition/lost-waits/find-lost-waits";
 import { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
 import { readWaits } from "#runtime/partition/lost-waits/pending-waits";
-import type { Wait } from "#runtime/partition/lost-waits/wait";
+import type { CallWait } from "#runtime/partition/lost-waits/wait";
 
-const WAIT: Wait = {
+const WAIT: CallWait = {
   callerId: "inv_caller" as InvocationId,
   incarnation: 7,
   journalLength: 3,
@@ -26,7 +26,7 @@ function inspectionOf(placeAt: (question: number) => Place): PartitionInspection
   readonly asked: string[];
 } {
   const asked: string[] = [];
-  const answer = ({ partitionId, name }: InspectionRequest): readonly Wait[] => {
+  const answer = ({ partitionId, name }: InspectionRequest): readonly CallWait[] => {
     const place = placeAt(asked.length);
     asked.push(`${name} ${partitionId}`);
     const isOpen = place !== "caller's journal";

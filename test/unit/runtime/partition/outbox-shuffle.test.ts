@@ -6,8 +6,8 @@ import { type InvocationId, invocationIdFromBytes } from "#core/model/index";
 import type { DeliveredMessage } from "#core/state-machine/index";
 import { request } from "#fixtures/partition-commands";
 import {
+  type DeliveryAcceptance,
   type DeliveryOutcome,
-  type Handover,
   OutboxShuffle,
 } from "#runtime/partition/leadership/outbox-shuffle";
 import { SimRandom } from "../../../simulation/sim-random.ts";
@@ -47,7 +47,7 @@ class Lab {
   /** Rows that were read from the table. */
   readCount = 0;
   /** How messages are taken, by receiver; `ordered` where nothing is said. */
-  readonly handovers = new Map<number, Handover>();
+  readonly handovers = new Map<number, DeliveryAcceptance>();
   /** Receivers that apply everything at once. */
   readonly quick = new Set<number>();
   readonly shuffle: OutboxShuffle;
@@ -122,7 +122,11 @@ class Lab {
     return this.sent.filter(({ to }) => to === receiver).flatMap(({ sequences }) => sequences);
   }
 
-  #deliver(to: number, items: readonly DeliveredMessage[], outcome: DeliveryOutcome): Handover {
+  #deliver(
+    to: number,
+    items: readonly DeliveredMessage[],
+    outcome: DeliveryOutcome,
+  ): DeliveryAcceptance {
     const handover = this.handovers.get(to) ?? "ordered";
     if (handover === "refused") return handover;
     this.sent.push({ to, sequences: items.map(({ sequence }) => sequence), outcome });
@@ -312,7 +316,7 @@ test("each receiver gets all messages in order, whatever is lost, refused and re
     void lab.start();
     for (let turn = 0; turn < 60; turn++) {
       lab.send(some(pick(0, 1, 70, 400)));
-      lab.handovers.set(pick(1, 2, 3), pick<Handover>("ordered", "alone", "refused"));
+      lab.handovers.set(pick(1, 2, 3), pick<DeliveryAcceptance>("ordered", "alone", "refused"));
       for (const [to, receiver] of receivers) receiver.step(lab, to, random.oneIn(10));
       if (random.oneIn(3)) lab.runTimers();
       if (random.oneIn(3)) await new Promise((resolve) => setImmediate(resolve));

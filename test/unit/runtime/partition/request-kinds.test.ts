@@ -4,7 +4,7 @@ import { payloadBytesOf } from "#core/records/command-kinds";
 import type { Command } from "#core/state-machine/index";
 import { ingest, listProducers } from "#fixtures/partition-producers";
 import type { PartitionRequest } from "#runtime/partition/index";
-import { kindOf, requireFormat } from "#runtime/partition/rpc/request-kinds";
+import { requestKindOf, requireFormat } from "#runtime/partition/rpc/request-kinds";
 
 test("a type has contents wherever bytes or a failure are in it", () => {
   type Has<T> = IfContents<T, "yes", "no">;
@@ -24,7 +24,7 @@ test.each([ingest([1]), listProducers(1, {})])(
 
     expect(() => requireFormat(request, 3)).toThrow("finish-upgrade");
     expect(() => requireFormat(request, 4)).not.toThrow();
-    expect(kindOf(request).owner(request)).toBe("cluster");
+    expect(requestKindOf(request).owner(request)).toBe("cluster");
   },
 );
 

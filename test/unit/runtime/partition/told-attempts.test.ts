@@ -5,8 +5,8 @@ import { command, invoke, local, PIN, workflowTarget } from "#fixtures/partition
 import type { InvokerStatus } from "#runtime/invoker/index";
 import { AWAITED } from "#runtime/partition/feed/awaited";
 import { type RowChange, readChanges } from "#runtime/partition/feed/change-buffer";
-import { RowTeller } from "#runtime/partition/feed/row-teller";
-import { readInvocation, readToldRow } from "#runtime/partition/feed/sql-index-source";
+import { IndexRowEncoder } from "#runtime/partition/feed/row-teller";
+import { readIndexRow, readInvocation } from "#runtime/partition/feed/sql-index-source";
 
 const WAITING: InvokerStatus = {
   phase: "running",
@@ -36,7 +36,7 @@ test.each([
   const tables = await partition.tables();
   for (const name of ["a", "b", "c"]) await partition.apply(invoke(local(name)));
   await partition.flush();
-  const teller = new RowTeller({
+  const teller = new IndexRowEncoder({
     attempts: { attempts: () => [] },
     processor: () => partition,
     tables: () => tables,
@@ -51,6 +51,6 @@ test.each([
   expect(partition.store.journals.isLoaded(id)).toBe(limits === ROOMY);
   expect(told).toMatchObject([{ awaits: AWAITED.step | AWAITED.promise }]);
   expect(
-    told.map((change) => readInvocation(change, readToldRow(change.status).status)),
+    told.map((change) => readInvocation(change, readIndexRow(change.status).status)),
   ).toMatchObject([{ state: "waiting" }]);
 });

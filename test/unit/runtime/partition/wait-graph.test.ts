@@ -2,15 +2,15 @@
 import { expect, test } from "vitest";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
-import type { EdgesRequest } from "#runtime/partition/leadership/wait-edges";
-import { type Asker, WaitGraph } from "#runtime/partition/leadership/wait-graph";
+import type { WaitEdgesRequest } from "#runtime/partition/leadership/wait-edges";
+import { WaitGraph, type WaitSearchServices } from "#runtime/partition/leadership/wait-graph";
 
 const idOf = (number: number) => `${number}` as InvocationId;
 
 /** Only the invocation `queued` needs a slot of `full`. Partition 3 has no leader. */
 function clusterOf(nextOf: (number: number) => readonly number[], queued: number, answerMs = 0) {
   const counts = { requests: 0, ids: 0, nowMs: 0, draws: 0 };
-  const asker: Asker = {
+  const asker: WaitSearchServices = {
     clock: { nowMs: () => counts.nowMs, monotonicMs: () => counts.nowMs },
     random: {
       nextBelow: () => 1_999 * counts.draws++,
@@ -19,7 +19,7 @@ function clusterOf(nextOf: (number: number) => readonly number[], queued: number
     partitionOf: (id) => (Number(id) < 0 ? 3 : Number(id) % 3),
     inspect: async ({ partitionId, request }) => {
       if (partitionId === 3) throw new ServerError("PARTITION_UNAVAILABLE", "No leader");
-      const { ids } = request as EdgesRequest;
+      const { ids } = request as WaitEdgesRequest;
       counts.requests++;
       counts.ids += ids.length;
       counts.nowMs += answerMs;

@@ -9,9 +9,9 @@ import {
 } from "#core/model/index";
 import { command } from "#fixtures/partition-commands";
 import type { AttemptInput, InvokerOptions } from "#runtime/invoker/index";
-import { withNotes } from "#runtime/partition/leadership/event-notes";
+import { adaptEventsToFormat } from "#runtime/partition/leadership/event-notes";
 import { TrialCounts } from "#runtime/releases/trial-counts";
-import { judge } from "#runtime/releases/verdict";
+import { judgeRelease } from "#runtime/releases/verdict";
 import { DEFAULT_POLICY, type Release, releaseNameOf } from "#runtime/schema/release";
 import { DEPLOYMENT, entryOf, FakeNode, OTHER_DEPLOYMENT, SERVICE } from "../invoker/fake-node.ts";
 import { call, END, error, suspension } from "../invoker/messages.ts";
@@ -28,7 +28,7 @@ function open(percent = 100, options: Partial<InvokerOptions> = {}) {
   } as unknown as Release;
   Object.assign(node.schema, { splitOf: () => ({ release, oldId: OTHER_DEPLOYMENT }) });
   const cohorts = () => trials.cohortsOf(releaseNameOf(release));
-  const figures = () => judge(release, cohorts(), node.nowMs).figures[0]?.new;
+  const figures = () => judgeRelease(release, cohorts(), node.nowMs).figures[0]?.new;
   const deploymentOf = (id: InvocationId) => node.invoker.status(id)?.lastAttemptDeploymentId;
   return { node, release, cohorts, figures, deploymentOf };
 }
@@ -109,7 +109,7 @@ test("no step passes on the counts of a node of 0.4.0", () => {
 
   const [own, earlier] = [cohorts(), cohorts().map(({ progress: _, ...cohort }) => cohort)];
 
-  expect([own, earlier].map((each) => judge(release, each, node.nowMs))).toMatchObject([
+  expect([own, earlier].map((each) => judgeRelease(release, each, node.nowMs))).toMatchObject([
     { decision: { to: "promoted" } },
     { waitsFor: expect.stringContaining("upgrade of all nodes") },
   ]);
@@ -128,7 +128,7 @@ test.for([
     call({ ...target, handlerName: "h", invocationIdNotificationIdx: 1, resultCompletionId: 2 }),
   );
 
-  const calls = withNotes(node.events, format).flatMap((event) =>
+  const calls = adaptEventsToFormat(node.events, format).flatMap((event) =>
     event.kind === "command" && event.command.kind === "call" ? event.command.call : [],
   );
   expect(calls.map((each) => each.side)).toMatchObject([side]);

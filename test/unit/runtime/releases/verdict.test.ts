@@ -1,6 +1,6 @@
 // Method: made-up calls under virtual time. `make releases` plays 1,000 equal releases.
 import { expect, test } from "vitest";
-import type { ReleaseWish } from "#runtime/schema/release-changes";
+import type { RequestedReleaseSettings } from "#runtime/schema/release-changes";
 import {
   type Behaviour,
   type Call,
@@ -14,7 +14,7 @@ const GOOD: Behaviour = { outcome: "succeeds", durationMs: 30 };
 const FAILS: Behaviour = { ...GOOD, outcome: "fails" };
 
 interface Scene {
-  readonly wish?: ReleaseWish;
+  readonly wish?: RequestedReleaseSettings;
   readonly keyOf?: (number: number) => string;
   readonly callsPerSecond?: number;
   readonly retries?: boolean;

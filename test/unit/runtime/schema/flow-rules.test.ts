@@ -2,11 +2,11 @@
 import { describe, expect, test } from "vitest";
 import { ANY_CONCURRENCY, type FlowChanges, parseRate, printRate } from "#core/model/index";
 import { partitionRules } from "#node/partition-rules";
-import { type RuleBook, type RuleWrite, zoneOffsets } from "#runtime/schema/index";
+import { type RuleDocument, type RuleWrite, zoneOffsets } from "#runtime/schema/index";
 import {
-  decodeRuleBook,
-  EMPTY_RULE_BOOK,
-  encodeRuleBook,
+  decodeRuleDocument,
+  EMPTY_RULE_DOCUMENT,
+  encodeRuleDocument,
   putRules,
   ZONED_BUDGETS_MAX,
 } from "#runtime/schema/rule-book";
@@ -19,8 +19,8 @@ function write(pattern: string, flow?: FlowChanges, concurrency?: number): RuleW
   return { pattern, concurrency, flow, description: undefined, disabled: false, precondition };
 }
 
-function put(book: RuleBook, ...writes: RuleWrite[]): RuleBook {
-  return decodeRuleBook(encodeRuleBook(putRules(book, writes, NOW_MS).book));
+function put(book: RuleDocument, ...writes: RuleWrite[]): RuleDocument {
+  return decodeRuleDocument(encodeRuleDocument(putRules(book, writes, NOW_MS).document));
 }
 
 test.each([
@@ -62,13 +62,13 @@ test.each<[FlowChanges, string]>([
   [{ max_wait: "0" }, "from 1ms"],
   [{ back_off_on: [""] }, "1 to 64"],
 ])("%j is refused with its field and the reason", (flow, reason) => {
-  const attempt = () => put(EMPTY_RULE_BOOK, write("a", flow));
+  const attempt = () => put(EMPTY_RULE_DOCUMENT, write("a", flow));
   expect(attempt).toThrow(`'limits.${Object.keys(flow)[0]}' of the rule 'a'`);
   expect(attempt).toThrow(reason);
 });
 
 test("a write keeps the fields that it does not name, and null removes one", () => {
-  const first = put(EMPTY_RULE_BOOK, write("a", { rates: ["5/60s"], max_wait: "90s" }, 3));
+  const first = put(EMPTY_RULE_DOCUMENT, write("a", { rates: ["5/60s"], max_wait: "90s" }, 3));
   expect(put(first, write("a", { rates: ["5/1m"] }, 3))).toEqual(first);
 
   const second = put(first, write("a"));
@@ -86,7 +86,7 @@ test("a write keeps the fields that it does not name, and null removes one", () 
 });
 
 test("a write cannot take away what a kept field needs", () => {
-  const book = put(EMPTY_RULE_BOOK, write("a", { rates: ["5/1s"], burst: ["5"] }));
+  const book = put(EMPTY_RULE_DOCUMENT, write("a", { rates: ["5/1s"], burst: ["5"] }));
   expect(() => put(book, write("a", { rates: ["4/1s"] }))).toThrow("limits.burst");
 });
 
@@ -98,13 +98,13 @@ test("budgets with a time zone are bounded", () => {
   const writes = Array.from({ length: ZONED_BUDGETS_MAX / 8 }, (_, index) =>
     write(`s${index}`, flow),
   );
-  const full = put(EMPTY_RULE_BOOK, ...writes);
+  const full = put(EMPTY_RULE_DOCUMENT, ...writes);
   expect(() => put(full, write("more", flow))).toThrow("budgets with a time zone");
 });
 
 describe("partitions", () => {
   test("get flow limits with every rule once the format allows them", () => {
-    const book = put(EMPTY_RULE_BOOK, write("a", {}, 2), write("nothing"));
+    const book = put(EMPTY_RULE_DOCUMENT, write("a", {}, 2), write("nothing"));
     const rule = { kind: "limit", pattern: "a", concurrency: 2 };
     expect(partitionRules(book, { format: 4, nowMs: NOW_MS })).toStrictEqual([rule]);
     expect(partitionRules(book, { format: 5, nowMs: NOW_MS })).toEqual([
@@ -125,7 +125,7 @@ describe("partitions", () => {
       when_spent: "refuse",
       back_off_on: ["429"],
     };
-    const book = put(EMPTY_RULE_BOOK, write("a/*", flow), write("b", { hold: "until-end" }, 1));
+    const book = put(EMPTY_RULE_DOCUMENT, write("a/*", flow), write("b", { hold: "until-end" }, 1));
     const [first, second] = partitionRules(book, { format: 5, nowMs: NOW_MS });
     expect(second).toMatchObject({ concurrency: 1, flow: { holdsUntilEnd: true } });
     expect(first).toEqual({
@@ -170,10 +170,13 @@ describe("partitions", () => {
 });
 
 describe("a set", () => {
-  const apply = (book: RuleBook, name: string, rules: RuleWrite[], isReplacing = false) =>
+  const apply = (book: RuleDocument, name: string, rules: RuleWrite[], isReplacing = false) =>
     applyRuleSet(book, { name, rules, isReplacing }, NOW_MS);
-  const byHand = put(EMPTY_RULE_BOOK, write("hand", {}, 1));
-  const { book } = apply(byHand, "one", [write("a", { rates: ["5/1s"] }), write("b", {}, 1)]);
+  const byHand = put(EMPTY_RULE_DOCUMENT, write("hand", {}, 1));
+  const { document: book } = apply(byHand, "one", [
+    write("a", { rates: ["5/1s"] }),
+    write("b", {}, 1),
+  ]);
 
   test("removes the fields and rules that it no longer declares, and no others", () => {
     const after = apply(put(book, write("b", {}, 9)), "one", [write("a", {}, 2)]);
@@ -181,7 +184,7 @@ describe("a set", () => {
       { name: "a", change: "changed", fields: ["concurrency", "rates"] },
       { name: "b", change: "deleted" },
     ]);
-    expect(after.book.rules.map(({ pattern }) => pattern)).toEqual(["hand", "a"]);
+    expect(after.document.rules.map(({ pattern }) => pattern)).toEqual(["hand", "a"]);
   });
 
   test("takes rules of another set, or becomes empty, only when it replaces", () => {
@@ -191,6 +194,6 @@ describe("a set", () => {
     expect(apply(book, "two", [write("b", {}, 1)], true).changes).toEqual([
       { name: "b", change: "changed", fields: ["set"] },
     ]);
-    expect(apply(book, "one", [], true).book.rules).toEqual(byHand.rules);
+    expect(apply(book, "one", [], true).document.rules).toEqual(byHand.rules);
   });
 });

@@ -1,7 +1,7 @@
 // Queues that are paused, as the cluster keeps them: beside the rules.
 import { expect, test } from "vitest";
 import { RuleRegistry } from "#runtime/schema/index";
-import { EMPTY_RULE_BOOK, PAUSED_QUEUES_MAX, withQueue } from "#runtime/schema/rule-book";
+import { EMPTY_RULE_DOCUMENT, PAUSED_QUEUES_MAX, withQueuePaused } from "#runtime/schema/rule-book";
 import { MemoryDocuments, SILENT_LOGGER } from "../../../integration/admin/admin-harness.ts";
 
 const RULE = { pattern: "a", concurrency: 1, description: undefined, disabled: false } as const;
@@ -35,10 +35,10 @@ test("nothing is paused before all nodes know what that is", async () => {
 
 test("one queue more than fit is refused, and one that is paused is not", () => {
   const pausedQueues = Array.from({ length: PAUSED_QUEUES_MAX }, (_, i) => `vq_${i}`);
-  const book = { ...EMPTY_RULE_BOOK, pausedQueues };
+  const book = { ...EMPTY_RULE_DOCUMENT, pausedQueues };
 
-  expect(() => withQueue(book, "vq_more", true)).toThrow(
+  expect(() => withQueuePaused(book, "vq_more", true)).toThrow(
     expect.objectContaining({ code: "RULE_BOOK_FULL" }),
   );
-  expect(withQueue(book, "vq_0", true)).toBe(book);
+  expect(withQueuePaused(book, "vq_0", true)).toBe(book);
 });

@@ -13,15 +13,15 @@ import { objectSettingText } from "#runtime/schema/object-settings";
 import { lastChangeOf } from "#runtime/schema/release";
 import {
   adjustRelease,
-  type Decision,
-  decide,
+  applyReleaseDecision,
+  type ReleaseDecision,
   requireRelease,
   withRelease,
 } from "#runtime/schema/release-changes";
-import { EMPTY_RULE_BOOK } from "#runtime/schema/rule-book";
+import { EMPTY_RULE_DOCUMENT } from "#runtime/schema/rule-book";
 import { EMPTY_SCHEMA_DOCUMENT, type SchemaDocument } from "#runtime/schema/schema-document";
 import { modifyService } from "#runtime/schema/service-changes";
-import { placeOf } from "#runtime/schema/split";
+import { drawSide } from "#runtime/schema/split";
 
 const old = register(EMPTY_SCHEMA_DOCUMENT, "old");
 const start = (more: Registering = {}, before = old.document) =>
@@ -37,8 +37,13 @@ const stateOf = (document: SchemaDocument, id = running.id) =>
 const refusal = (code: string, text = "") =>
   expect.objectContaining({ code, message: expect.stringContaining(text) });
 
-function end(document: SchemaDocument, to: Decision["to"], id = running.id): SchemaDocument {
-  return decide(document, requireRelease(document, id), { to, by: "operator" } as Decision, 5_000);
+function end(document: SchemaDocument, to: ReleaseDecision["to"], id = running.id): SchemaDocument {
+  return applyReleaseDecision(
+    document,
+    requireRelease(document, id),
+    { to, by: "operator" } as ReleaseDecision,
+    5_000,
+  );
 }
 
 /** The numbers of the keys, or of the invocations, that the new side gets. */
@@ -47,7 +52,7 @@ function newOnes(document: SchemaDocument, runningAtMs: number, hasKeys = true):
   const isNew = (number: number) => {
     const target = { scope: undefined, key: hasKeys ? `${number}` : undefined };
     const id = `inv_${hasKeys ? runningAtMs : number}` as InvocationId;
-    return placeOf(split, id, target, runningAtMs).deploymentId === running.id;
+    return drawSide(split, id, target, runningAtMs).deploymentId === running.id;
   };
   return new Set(Array.from({ length: 10_000 }, (_, number) => number).filter(isNew));
 }
@@ -72,7 +77,11 @@ test.for([true, false])("the share is met within one point (keys: %s)", (hasKeys
 test("a larger share keeps the keys of the new side, and earlier calls keep their side", () => {
   const before = newOnes(running.document, 2_500);
 
-  const raised = adjustRelease(running.document, { id: running.id, wish: { percent: 25 } }, 3_000);
+  const raised = adjustRelease(
+    running.document,
+    { id: running.id, requested: { percent: 25 } },
+    3_000,
+  );
 
   expect(newOnes(raised, 1_999).size).toBe(0);
   expect(newOnes(raised, 2_999)).toEqual(before);
@@ -81,7 +90,11 @@ test("a larger share keeps the keys of the new side, and earlier calls keep thei
 });
 
 test("a share takes effect while the clock stands still, as that of a test server can", () => {
-  const raised = adjustRelease(running.document, { id: running.id, wish: { percent: 100 } }, 2_000);
+  const raised = adjustRelease(
+    running.document,
+    { id: running.id, requested: { percent: 100 } },
+    2_000,
+  );
 
   expect(newOnes(raised, 2_000).size).toBe(10_000);
 });
@@ -277,7 +290,7 @@ test("a new handler has its own limit, and stays private if its deployment says 
   const schema = view(start({ services: [service] }).document);
 
   expect(schema.resolveHandler("Cart", "getAll")?.options.public).toBe(false);
-  expect(declaredRules(EMPTY_RULE_BOOK, schema)).toMatchObject([
+  expect(declaredRules(EMPTY_RULE_DOCUMENT, schema)).toMatchObject([
     { pattern: "Cart/getAll", concurrency: 1 },
   ]);
 });
@@ -316,7 +329,7 @@ test("a setting of an operator holds on both sides", () => {
 test("a share of an operator ends the steps, and the history has a bound that allows an end", () => {
   let { document } = start({ release: {} });
   const set = (percent: number) =>
-    adjustRelease(document, { id: running.id, wish: { percent } }, 3_000);
+    adjustRelease(document, { id: running.id, requested: { percent } }, 3_000);
 
   for (let count = 1; count < 100; count++) document = set(10 + (count % 2));
 

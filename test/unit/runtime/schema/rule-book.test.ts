@@ -3,10 +3,10 @@ import { describe, expect, test } from "vitest";
 import { findPatternProblem, type RulePrecondition, type RuleWrite } from "#runtime/schema/index";
 import {
   deleteRules,
-  EMPTY_RULE_BOOK,
+  EMPTY_RULE_DOCUMENT,
   putRules,
   RULES_MAX,
-  type RuleBook,
+  type RuleDocument,
 } from "#runtime/schema/rule-book";
 
 function write(pattern: string, changes: Partial<RuleWrite> = {}): RuleWrite {
@@ -20,20 +20,20 @@ function write(pattern: string, changes: Partial<RuleWrite> = {}): RuleWrite {
   };
 }
 
-function put(book: RuleBook, ...writes: RuleWrite[]): RuleBook {
-  return putRules(book, writes, 1_000).book;
+function put(book: RuleDocument, ...writes: RuleWrite[]): RuleDocument {
+  return putRules(book, writes, 1_000).document;
 }
 
 describe("rule book", () => {
   test("versions follow the recorded sequence of changes", () => {
-    let book = put(EMPTY_RULE_BOOK, write("a", { concurrency: 1 }));
+    let book = put(EMPTY_RULE_DOCUMENT, write("a", { concurrency: 1 }));
     const second = putRules(
       book,
       [write("b"), write("a", { concurrency: 2, description: "x" })],
       2,
     );
     expect(second.rules.map(({ version }) => version)).toEqual([2, 2]);
-    book = put(second.book, write("a", { concurrency: 2, description: "y" }));
+    book = put(second.document, write("a", { concurrency: 2, description: "y" }));
     expect(book).toMatchObject({ version: 3, rules: [{ version: 2, description: "y" }, {}] });
     expect(put(book, write("a", { concurrency: 2, description: "y" }))).toBe(book);
     book = put(book, write("c"));
@@ -46,7 +46,7 @@ describe("rule book", () => {
   });
 
   test("whatever a write changes is stored, as a new version", () => {
-    const book = put(EMPTY_RULE_BOOK, write("a"));
+    const book = put(EMPTY_RULE_DOCUMENT, write("a"));
 
     for (const changes of [{ concurrency: 2 }, { disabled: true }, { limitOfNextRelease: 1 }]) {
       expect(put(book, write("a", changes)).rules).toMatchObject([{ ...changes, version: 2 }]);
@@ -55,7 +55,7 @@ describe("rule book", () => {
 
   test("the later of two writes of one pattern counts, and both answer with it", () => {
     const { rules } = putRules(
-      EMPTY_RULE_BOOK,
+      EMPTY_RULE_DOCUMENT,
       [write("d", { concurrency: 1 }), write("d", { concurrency: 2 })],
       1,
     );
@@ -82,30 +82,30 @@ describe("rule book", () => {
       "Matches(v7) for pattern z failed (actual version: None)",
     ],
   ])("a precondition that fails stores nothing: %s %j", (pattern, precondition, message) => {
-    const book = put(EMPTY_RULE_BOOK, write("a"));
+    const book = put(EMPTY_RULE_DOCUMENT, write("a"));
     const writes = [write("b"), write(pattern, { precondition })];
     expect(() => putRules(book, writes, 1)).toThrow(`rule precondition ${message}`);
   });
 
   test("deleting skips what is not there, unless a version was expected", () => {
-    const book = put(EMPTY_RULE_BOOK, write("a"), write("b"));
+    const book = put(EMPTY_RULE_DOCUMENT, write("a"), write("b"));
     const deletions = ["a", "nope", "b"].map((pattern) => ({
       pattern,
       expectedVersion: undefined,
     }));
     expect(deleteRules(book, deletions)).toEqual({
-      book: { ...EMPTY_RULE_BOOK, version: 2 },
+      document: { ...EMPTY_RULE_DOCUMENT, version: 2 },
       patterns: ["a", "b"],
     });
     expect(() => deleteRules(book, [{ pattern: "nope", expectedVersion: 1 }])).toThrow(
       "rule precondition Matches(v1) for pattern nope failed (actual version: None)",
     );
-    expect(deleteRules(book, []).book).toBe(book);
+    expect(deleteRules(book, []).document).toBe(book);
   });
 
   test("one rule more than fit is refused", () => {
     const full = put(
-      EMPTY_RULE_BOOK,
+      EMPTY_RULE_DOCUMENT,
       ...Array.from({ length: RULES_MAX }, (_item, index) => write(`s${index}`)),
     );
     expect(() => put(full, write("more"))).toThrow("rule book is full (10000 rules)");

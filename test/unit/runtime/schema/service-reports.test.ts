@@ -6,7 +6,7 @@ import { hashPattern } from "#core/model/rule-pattern";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { unknownMetadata, unmatchedLimits } from "#node/partition-rules";
 import {
-  type Rule,
+  type FlowRule,
   SchemaSnapshot,
   ServiceReports,
   type StoredDeployment,
@@ -29,7 +29,11 @@ function service(name: string, metadata: Texts, handlers: Record<string, Texts> 
   } satisfies StoredService;
 }
 
-function rule(written: string, flow: Rule["flow"] = undefined, more: Partial<Rule> = {}): Rule {
+function rule(
+  written: string,
+  flow: FlowRule["flow"] = undefined,
+  more: Partial<FlowRule> = {},
+): FlowRule {
   const pattern = hashPattern(written);
   return { pattern, written, flow, disabled: false, version: 1, lastModifiedMs: 0, ...more };
 }
@@ -40,7 +44,7 @@ function schemaOf(services: readonly StoredService[], metadata: Texts = {}): Sch
   return new SchemaSnapshot(document, 1, STANDARD_SCHEMA_DEFAULTS);
 }
 
-function reportOf(one: StoredService, rules?: readonly Rule[], metadata?: Texts) {
+function reportOf(one: StoredService, rules?: readonly FlowRule[], metadata?: Texts) {
   const schema = schemaOf([one], metadata);
   const reports = new ServiceReports(schema, rules);
   const { in_force = [], warnings = [] } =
@@ -49,7 +53,7 @@ function reportOf(one: StoredService, rules?: readonly Rule[], metadata?: Texts)
 }
 
 const jobs = (metadata: Texts) => service("Jobs", {}, { fetch: metadata });
-const unmatched = (services: readonly StoredService[], ...rules: readonly Rule[]) =>
+const unmatched = (services: readonly StoredService[], ...rules: readonly FlowRule[]) =>
   new ServiceReports(schemaOf(services), rules).ofAllRules() ?? [];
 
 describe("a name without effect", () => {

@@ -35,7 +35,7 @@ class Stage {
       retentionMs: 90 * 24 * 60 * MINUTE_MS,
       bytesMax: 1_000_000,
       isOn: () => this.isOn,
-      needsCare: () => false,
+      needsMaintenance: () => false,
       submit: async (batch) => this.#take(batch),
     });
   }

@@ -5,7 +5,7 @@ import { ContentCaches } from "#core/model/index";
 import { bytes, local, target } from "#fixtures/partition-commands";
 import { watchAttempts } from "#node/health/deployment-conditions";
 import type { FinishedAttempt } from "#runtime/invoker/index";
-import { LostAnswers } from "#runtime/partition/routing/lost-answers";
+import { ReplyCache } from "#runtime/partition/routing/lost-answers";
 import { CacheDropper } from "#security/encryption/cache-dropper";
 
 type Parts = ConstructorParameters<typeof CacheDropper>;
@@ -79,7 +79,7 @@ test("conditions stop quoting handlers", () => {
 
 test("of the results that are kept for other nodes, those of the destroyed scope go", () => {
   const clock = { nowMs: () => 0, monotonicMs: () => 0 };
-  const answers = new LostAnswers({ clock, scheduler: { after: () => ({ cancel() {} }) } });
+  const answers = new ReplyCache({ clock, scheduler: { after: () => ({ cancel() {} }) } });
   const result = { kind: "success", value: bytes("secret") } as const;
   const reply = { kind: "result", invocationId: local("a"), result, expiresAtMs: 0 } as const;
   for (const scope of ["acme", "other"])

@@ -8,7 +8,7 @@ import {
   TransportError,
   type TransportStats,
 } from "../transport.ts";
-import { PieceReader, pieceHead } from "./piece-reader.ts";
+import { GrpcPayloadReader, grpcPayloadPrefix } from "./piece-reader.ts";
 
 /** Path of the service's only method. */
 export const EXCHANGE_PATH = "/stet.deployment.v1.Deployment/Exchange";
@@ -93,7 +93,7 @@ class GrpcRequest implements RequestStream {
   write(data: Uint8Array | readonly Uint8Array[]): boolean {
     const parts = data instanceof Uint8Array ? [data] : data;
     const bytes = parts.reduce((sum, part) => sum + part.length, 0);
-    return bytes === 0 || this.#inner.write([pieceHead(bytes), ...parts]);
+    return bytes === 0 || this.#inner.write([grpcPayloadPrefix(bytes), ...parts]);
   }
 
   end(): void {
@@ -117,14 +117,14 @@ class GrpcRequest implements RequestStream {
 class GrpcResponse implements StreamHandlers {
   request: RequestStream | undefined;
   readonly #handlers: StreamHandlers;
-  readonly #reader: PieceReader;
+  readonly #reader: GrpcPayloadReader;
   /** True if the response is not gRPC. It is then passed on unchanged. */
   #isPlain = false;
   #failure: TransportError | undefined;
 
   constructor(handlers: StreamHandlers) {
     this.#handlers = handlers;
-    this.#reader = new PieceReader((part) => handlers.onData(part));
+    this.#reader = new GrpcPayloadReader((part) => handlers.onData(part));
   }
 
   onHead(status: number, headers: ResponseHeaders): void {

@@ -6,10 +6,10 @@ const DATA = 0x0a;
 const LENGTH_BYTES_MAX = 5;
 
 /** The received bytes are not a valid message of the deployment protocol. */
-export class PieceError extends Error {}
+export class GrpcFramingError extends Error {}
 
 /** Parses gRPC messages without copying, and passes on payload bytes as they arrive. */
-export class PieceReader {
+export class GrpcPayloadReader {
   readonly #onData: (part: Uint8Array) => void;
   /** The beginning of the current message, up to the start of its payload. */
   #head = Buffer.alloc(PREFIX_BYTES + 1 + LENGTH_BYTES_MAX);
@@ -44,7 +44,7 @@ export class PieceReader {
   #readHead(byte: number): void {
     this.#head[this.#headBytes++] = byte;
     if (this.#headBytes < PREFIX_BYTES) return;
-    if (this.#head[0] !== 0) throw new PieceError("a message is compressed, unasked");
+    if (this.#head[0] !== 0) throw new GrpcFramingError("a message is compressed, unasked");
     const messageBytes = this.#head.readUInt32BE(1);
     if (messageBytes === 0) {
       this.#headBytes = 0;
@@ -53,17 +53,17 @@ export class PieceReader {
     // The tag, then the length, whose last byte has no high bit.
     if (this.#headBytes < PREFIX_BYTES + 2) {
       if (this.#headBytes > PREFIX_BYTES && byte !== DATA) {
-        throw new PieceError("a message has other fields than data");
+        throw new GrpcFramingError("a message has other fields than data");
       }
       return;
     }
     if (byte >= 0x80) {
-      if (this.#headBytes === this.#head.length) throw new PieceError("a length has no end");
+      if (this.#headBytes === this.#head.length) throw new GrpcFramingError("a length has no end");
       return;
     }
     this.#restBytes = this.#dataBytes();
     if (this.#headBytes - PREFIX_BYTES + this.#restBytes !== messageBytes) {
-      throw new PieceError("a message has other fields than data");
+      throw new GrpcFramingError("a message has other fields than data");
     }
     this.#headBytes = 0;
   }
@@ -78,7 +78,7 @@ export class PieceReader {
 }
 
 /** Returns the bytes that precede a message's payload: gRPC prefix, field tag and length. */
-export function pieceHead(dataBytes: number): Buffer {
+export function grpcPayloadPrefix(dataBytes: number): Buffer {
   const head = Buffer.alloc(PREFIX_BYTES + 1 + LENGTH_BYTES_MAX);
   let at = PREFIX_BYTES;
   head[at++] = DATA;

@@ -43,7 +43,7 @@ export function errorNameOf({ status, headers }: FetchedResponse): string {
 }
 
 /** Returns the error for a response without a result, or `undefined` if it has a result. */
-export function failureOf(answer: FetchedResponse): TransportError | undefined {
+export function lambdaFailureOf(answer: FetchedResponse): TransportError | undefined {
   const { status, headers, body } = answer;
   if (status === 200 && !headers.has("x-amz-function-error")) return undefined;
   const text = new TextDecoder().decode(body.subarray(0, PRINTED_BYTES_MAX));

@@ -5,7 +5,7 @@ import type { Clock, Scheduler } from "#base/clock";
 import { errorMessage } from "#base/error-message";
 import { urlPath } from "#base/url-path";
 import { type CredentialProvider, CredentialsError, signRequest } from "#platform/aws/index";
-import { deploymentPath, targetOf } from "../deployment-target.ts";
+import { deploymentPath, deploymentTargetOf } from "../deployment-target.ts";
 import { type FetchedResponse, fetchOnce } from "../fetch-once.ts";
 import {
   hasRunNothing,
@@ -17,9 +17,9 @@ import {
   type TransportStats,
 } from "../transport.ts";
 import { decodeResult, encodeEvent, LAMBDA_PAYLOAD_BYTES_MAX } from "./lambda-event.ts";
-import { errorNameOf, failureOf } from "./lambda-failure.ts";
-import { Throttle } from "./throttle.ts";
-import { WholeStream } from "./whole-stream.ts";
+import { errorNameOf, lambdaFailureOf } from "./lambda-failure.ts";
+import { LambdaThrottle } from "./throttle.ts";
+import { BufferedStream } from "./whole-stream.ts";
 
 export interface LambdaTransportOptions {
   readonly arn: string;
@@ -56,8 +56,8 @@ const KEPT_CODES = new Set([
 
 export class LambdaTransport implements Transport {
   readonly #options: LambdaTransportOptions;
-  readonly #throttle: Throttle;
-  readonly #streams = new Set<WholeStream>();
+  readonly #throttle: LambdaThrottle;
+  readonly #streams = new Set<BufferedStream>();
   /** Created by the first call, so that an invalid endpoint becomes the error of that call. */
   #service:
     | { readonly transport: Transport; readonly host: string; readonly path: string }
@@ -66,11 +66,11 @@ export class LambdaTransport implements Transport {
 
   constructor(options: LambdaTransportOptions) {
     this.#options = options;
-    this.#throttle = new Throttle(options.scheduler, options.jitter);
+    this.#throttle = new LambdaThrottle(options.scheduler, options.jitter);
   }
 
   open(request: OpenRequest, handlers: StreamHandlers): RequestStream {
-    const stream: WholeStream = new WholeStream({
+    const stream: BufferedStream = new BufferedStream({
       handlers,
       exchange: (body) =>
         encodeEvent(request, body, this.#options.compressFromBytes)
@@ -97,7 +97,7 @@ export class LambdaTransport implements Transport {
     return { ...inner, streamsQueued, streamsActive: this.#streams.size - streamsQueued };
   }
 
-  async #invoke(event: Buffer, stream: WholeStream): Promise<FetchedResponse> {
+  async #invoke(event: Buffer, stream: BufferedStream): Promise<FetchedResponse> {
     let { finishedCount } = this.#throttle;
     for (let refusals = 0; ; ) {
       await this.#throttle.enter(stream.signal, refusals > 0);
@@ -107,7 +107,7 @@ export class LambdaTransport implements Transport {
       } finally {
         this.#throttle.leave(answer?.status === THROTTLED);
       }
-      const failure = failureOf(answer);
+      const failure = lambdaFailureOf(answer);
       if (failure === undefined) return await decodeResult(answer.body);
       if (answer.status !== THROTTLED) throw failure;
       // Restart the count if Lambda finished other calls meanwhile, since this call was then just
@@ -120,7 +120,7 @@ export class LambdaTransport implements Transport {
     }
   }
 
-  async #send(body: Buffer, stream: WholeStream): Promise<FetchedResponse> {
+  async #send(body: Buffer, stream: BufferedStream): Promise<FetchedResponse> {
     const { signal } = stream;
     const { region, clock, scheduler } = this.#options;
     const provider = this.#options.credentials();
@@ -159,10 +159,14 @@ export class LambdaTransport implements Transport {
     }
     const suffix = urlPath`/2015-03-31/functions/${arn}/invocations`;
     const path = deploymentPath(endpoint, suffix);
-    return { path, host: targetOf(endpoint).authority, transport: this.#options.connect(endpoint) };
+    return {
+      path,
+      host: deploymentTargetOf(endpoint).authority,
+      transport: this.#options.connect(endpoint),
+    };
   }
 
-  #explain(error: unknown, { isSent }: WholeStream): TransportError {
+  #explain(error: unknown, { isSent }: BufferedStream): TransportError {
     const retrySafe = !isSent || (error instanceof TransportError && hasRunNothing(error));
     const reason = errorMessage(error);
     const message = `error when calling '${this.#options.arn}': ${reason}`;

@@ -17,7 +17,7 @@ type Waiter = PromiseWithResolvers<void>;
  * Once the queue is empty, only the number of connections limits calls, since a call that waited
  * for a connection would use up its timeout there.
  */
-export class Throttle {
+export class LambdaThrottle {
   readonly #scheduler: Scheduler;
   readonly #jitter: () => number;
   /** Calls that were refused before go first. */

@@ -8,20 +8,20 @@ import type { RequestStream, StreamHandlers, TransportError } from "../transport
 /** The response is handed over in parts, so that its reader can pause between them. */
 const CHUNK_BYTES = 256 * 1024;
 
-export interface WholeStreamParts {
+export interface BufferedStreamOptions {
   readonly handlers: StreamHandlers;
   /** Rejects with a `TransportError`. */
   exchange(body: Buffer): Promise<FetchedResponse>;
   onOver(): void;
 }
 
-export class WholeStream implements RequestStream {
+export class BufferedStream implements RequestStream {
   readonly bufferedBytes = 0;
   /** Set by the transport. */
   hidesSteps = false;
   /** Set by the transport: Lambda may have the request, and has not throttled it. */
   isSent = false;
-  readonly #parts: WholeStreamParts;
+  readonly #parts: BufferedStreamOptions;
   readonly #abandon = new AbortController();
   /** Undefined once the request has ended. */
   #written: Uint8Array[] | undefined = [];
@@ -30,7 +30,7 @@ export class WholeStream implements RequestStream {
   #isPaused = false;
   #isOver = false;
 
-  constructor(parts: WholeStreamParts) {
+  constructor(parts: BufferedStreamOptions) {
     this.#parts = parts;
   }
 

@@ -203,7 +203,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
   /** True if this connection is connecting or being probed, so it may soon take queued streams. */
   isPromising(nowMs: number): boolean {
     if (this.#state === "connecting") return true;
-    return this.freeSlots > 0 && this.path.isAsked && !this.path.isOverdue(nowMs);
+    return this.freeSlots > 0 && this.path.isProbing && !this.path.isOverdue(nowMs);
   }
 
   /** Starts a stream; there must be a free slot. `fields` is copied. */
@@ -252,11 +252,11 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
   // --- for streams ------------------------------------------------------------------------------
 
   /** Body bytes that may be written now, over all streams. */
-  sendRoomBytes(): number {
+  sendCapacityBytes(): number {
     return Math.min(this.sendWindow, this.#writer.capacityBytes);
   }
 
-  /** Writes one DATA frame. The caller must stay within `sendRoomBytes` and its own window. */
+  /** Writes one DATA frame. The caller must stay within `sendCapacityBytes` and its own window. */
   sendData(stream: Http2Stream, range: ByteRange): void {
     const bytes = range.end - range.start;
     this.sendWindow -= bytes;
@@ -468,7 +468,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
   #onRead(buffer: Buffer, bytes: number): void {
     if (this.#state === "closed") return;
     const isFirst = !this.#isHeard;
-    const wasAsked = this.path.isAsked;
+    const wasProbing = this.path.isProbing;
     this.#isHeard = true;
     this.path.heard();
     try {
@@ -477,7 +477,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
       }
       this.#parser.push(buffer, bytes);
       // Streams may be waiting for this sign of life.
-      if (wasAsked && this.freeSlots > 0) this.#owner.onSlotsChanged(this);
+      if (wasProbing && this.freeSlots > 0) this.#owner.onSlotsChanged(this);
     } catch (error) {
       if (!(error instanceof ConnectionFault)) {
         // A bug here or in a callback has left the connection in an unknown state.
@@ -555,7 +555,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
   }
 
   #sendWaiting(): void {
-    this.#waiting.release(() => this.sendRoomBytes() > 0);
+    this.#waiting.release(() => this.sendCapacityBytes() > 0);
   }
 
   onWritten(): void {

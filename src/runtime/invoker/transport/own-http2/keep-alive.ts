@@ -31,8 +31,8 @@ const FAR_MS_MIN = 5;
  * A ping is overdue after this time plus twice the recent ping time, since a busy peer is not a
  * dead one. Another connection is then tried.
  */
-const PATIENCE_MS_MIN = 10;
-const PATIENCE_MS_MAX = 1000;
+const PROBE_TIMEOUT_MS_MIN = 10;
+const PROBE_TIMEOUT_MS_MAX = 1000;
 /** Peers that limit the rate of pings tolerate this many early ones. */
 const EARLY_PINGS_MAX = 2;
 /** Weight of the latest ping in the moving average of ping times. */
@@ -63,7 +63,7 @@ export class KeepAlive {
   #check: ScheduledCall | undefined;
   #deadline: ScheduledCall | undefined;
   /** The time at which the outstanding ping was sent. */
-  #askedAtMs: number | undefined;
+  #probedAtMs: number | undefined;
   #pingedAtMs = Number.NEGATIVE_INFINITY;
   /** Early pings since the peer last sent anything on a stream. */
   #earlyPings = 0;
@@ -106,7 +106,7 @@ export class KeepAlive {
 
   /** True if the connection can be used without a ping first. */
   isTrusted(nowMs: number): boolean {
-    if (!this.isAsked && !this.#mayPing(nowMs)) return true;
+    if (!this.isProbing && !this.#mayPing(nowMs)) return true;
     // Before the first ping, a long round trip may only mean that the peer was starting up.
     const trustedMs = this.hasAnswered ? this.roundTripMs * TRUSTED_ROUND_TRIPS : 0;
     return nowMs - this.heardAtMs < clamp(trustedMs, TRUSTED_MS_MIN, TRUSTED_MS_MAX);
@@ -117,27 +117,27 @@ export class KeepAlive {
   }
 
   /** True while a ping is outstanding. */
-  get isAsked(): boolean {
-    return this.#askedAtMs !== undefined;
+  get isProbing(): boolean {
+    return this.#probedAtMs !== undefined;
   }
 
   /** Time to wait for the acknowledgement of `probe` before another connection is tried. */
-  get patienceMs(): number {
-    return Math.min(PATIENCE_MS_MIN + 2 * this.#usualAnswerMs, PATIENCE_MS_MAX);
+  get probeTimeoutMs(): number {
+    return Math.min(PROBE_TIMEOUT_MS_MIN + 2 * this.#usualAnswerMs, PROBE_TIMEOUT_MS_MAX);
   }
 
   /** True if the outstanding ping has exceeded its time. */
   isOverdue(nowMs: number): boolean {
-    return this.#askedAtMs !== undefined && nowMs - this.#askedAtMs >= this.patienceMs;
+    return this.#probedAtMs !== undefined && nowMs - this.#probedAtMs >= this.probeTimeoutMs;
   }
 
   /** Sends a ping, unless one is outstanding. */
   probe(): void {
-    if (this.#askedAtMs !== undefined) return;
+    if (this.#probedAtMs !== undefined) return;
     const nowMs = this.#nowMs();
     if (this.#isEarly(nowMs)) this.#earlyPings += 1;
     this.#pingedAtMs = nowMs;
-    this.#askedAtMs = nowMs;
+    this.#probedAtMs = nowMs;
     this.#payload.writeUInt32BE((this.#payload.readUInt32BE(4) + 1) >>> 0, 4);
     this.#sendPing(this.#payload);
     this.#deadline = backgroundScheduler.after(this.#timeoutMs, () => this.#onDeadline());
@@ -170,12 +170,12 @@ export class KeepAlive {
 
   /** Handles a ping's acknowledgement. Only that of the latest ping counts. */
   onPong(payload: Buffer): void {
-    if (this.#askedAtMs === undefined || !this.#payload.equals(payload)) return;
+    if (this.#probedAtMs === undefined || !this.#payload.equals(payload)) return;
     this.hasAnswered = true;
-    this.noteAnswer(this.#askedAtMs);
-    const tookMs = this.heardAtMs - this.#askedAtMs;
+    this.noteAnswer(this.#probedAtMs);
+    const tookMs = this.heardAtMs - this.#probedAtMs;
     this.#usualAnswerMs += (tookMs - this.#usualAnswerMs) * LATEST_SHARE;
-    this.#askedAtMs = undefined;
+    this.#probedAtMs = undefined;
     this.#deadline?.cancel();
     this.#deadline = undefined;
   }
@@ -185,7 +185,7 @@ export class KeepAlive {
    * timeout.
    */
   #onDeadline(): void {
-    const silentMs = this.#nowMs() - Math.max(this.heardAtMs, this.#askedAtMs ?? 0);
+    const silentMs = this.#nowMs() - Math.max(this.heardAtMs, this.#probedAtMs ?? 0);
     if (silentMs >= this.#timeoutMs) this.#onTimeout();
     else {
       const remainingMs = Math.ceil(this.#timeoutMs - silentMs);

@@ -53,7 +53,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
   /** Set while connecting is paused, since the latest attempt to connect failed. */
   #connectPause: ScheduledCall | undefined;
   /** The timer that runs while a pinged connection still has time to respond. */
-  #patience: ScheduledCall | undefined;
+  #probeTimer: ScheduledCall | undefined;
   #serial = 0;
   #isClosed = false;
 
@@ -90,7 +90,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#endConnectPause();
-    this.#patience?.cancel();
+    this.#probeTimer?.cancel();
     const error = new TransportError("TRANSPORT_CLOSED", "Transport is closed");
     this.#failQueued(error);
     for (const connection of [...this.#connections, ...this.#closing]) {
@@ -193,7 +193,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
         // again.
         if (mayConnect && connection.isBusy(nowMs)) continue;
         if (!connection.path.isOverdue(nowMs)) {
-          this.#ask(connection);
+          this.#probe(connection);
           return undefined;
         }
         silent ??= connection;
@@ -202,7 +202,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
       if (!connection.isBusy(nowMs)) return connection;
       // Measure the round trip, since the first response may have been late while the peer started
       // up.
-      if (!connection.path.hasAnswered) this.#ask(connection);
+      if (!connection.path.hasAnswered) this.#probe(connection);
       if (spare === undefined || connection.streamsActive < spare.streamsActive) spare = connection;
     }
     if (this.#connections.length >= this.#spreadMax) return spare ?? silent;
@@ -212,10 +212,10 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
   /**
    * Pings a connection. The queue is dispatched on the acknowledgement, or when that is overdue.
    */
-  #ask(connection: Http2Connection): void {
+  #probe(connection: Http2Connection): void {
     connection.path.probe();
-    this.#patience ??= systemScheduler.after(Math.ceil(connection.path.patienceMs), () => {
-      this.#patience = undefined;
+    this.#probeTimer ??= systemScheduler.after(Math.ceil(connection.path.probeTimeoutMs), () => {
+      this.#probeTimer = undefined;
       // Timers fire before I/O, and the acknowledgement may have arrived while this process was
       // busy.
       setImmediate(() => {
@@ -307,7 +307,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
       expected += Math.max(this.#slotsExpected, 1);
       // Streams depend on this ping, which may never be acknowledged, so make sure that the timer
       // runs.
-      if (!connection.isConnecting) this.#ask(connection);
+      if (!connection.isConnecting) this.#probe(connection);
     }
     const connectionsMax = hasSlots ? this.#spreadMax : this.#options.connectionsMax;
     while (expected < this.#queuedCount && this.#connections.length < connectionsMax) {

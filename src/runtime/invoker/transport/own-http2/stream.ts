@@ -207,7 +207,7 @@ export class Http2Stream implements RequestStream {
       const allowed = Math.min(
         chunk.length - start,
         this.sendWindow,
-        connection.sendRoomBytes(),
+        connection.sendCapacityBytes(),
         FRAME_PAYLOAD_BYTES_MAX,
       );
       if (allowed <= 0) break;

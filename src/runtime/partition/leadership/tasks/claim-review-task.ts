@@ -46,7 +46,7 @@ export class ClaimReviewTask implements LeaderTask {
     this.start();
   }
 
-  onRelease(): void {
+  onResume(): void {
     this.start();
   }
 

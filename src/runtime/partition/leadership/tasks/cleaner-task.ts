@@ -26,5 +26,5 @@ export function cleanerTask(context: TaskContext): LeaderTask {
     isStarted = true;
     cleaner.start();
   };
-  return { start, onRelease: start, close: () => cleaner.close() };
+  return { start, onResume: start, close: () => cleaner.close() };
 }

@@ -43,7 +43,7 @@ export class LimitTask implements LeaderTask {
     else this.#arm();
   }
 
-  onRelease(): void {
+  onResume(): void {
     this.#arm();
   }
 

@@ -13,7 +13,7 @@ import { EXPIRY_HANDLERS_MAX, runningHandlers } from "#core/state-machine/object
 import { findUnappliedRules } from "#core/state-machine/objects/follow-rules";
 import { buildCall } from "#runtime/calls/build-call";
 import { findHandler, type HandlerEntry } from "#runtime/calls/handler-cache";
-import { readTended } from "../../read-ahead.ts";
+import { preloadObjectRows } from "../../read-ahead.ts";
 import { ExpiryWindow } from "../expiry-window.ts";
 import type { ExpiryProgress } from "../leader-statistics.ts";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
@@ -40,7 +40,7 @@ const EXPIRY_CALL = {
 } as const;
 
 /** The leader's in-memory state for one service, in addition to its stored catalogue row. */
-class Tended {
+class ServiceState {
   window = new ExpiryWindow();
   /** Monotonic time since which no further expiry handler could be started. */
   blockedAtMs: number | undefined;
@@ -58,7 +58,7 @@ class Tended {
 export class ObjectTask implements LeaderTask {
   readonly effectKinds = ["objects-due", "object-expired"] as const;
   readonly #context: TaskContext;
-  readonly #tended = new Map<string, Tended>();
+  readonly #tended = new Map<string, ServiceState>();
   readonly #closed = new AbortController();
   #timer: ScheduledCall | undefined;
   #armedForMs = NEVER;
@@ -106,7 +106,7 @@ export class ObjectTask implements LeaderTask {
     this.#arm();
   }
 
-  onRelease(): void {
+  onResume(): void {
     this.#arm();
   }
 
@@ -115,8 +115,8 @@ export class ObjectTask implements LeaderTask {
     this.#timer?.cancel();
   }
 
-  #tendedOf(name: string): Tended {
-    const tended = this.#tended.get(name) ?? new Tended();
+  #tendedOf(name: string): ServiceState {
+    const tended = this.#tended.get(name) ?? new ServiceState();
     this.#tended.set(name, tended);
     return tended;
   }
@@ -262,7 +262,7 @@ export class ObjectTask implements LeaderTask {
     const apply = async () => {
       // Load the rows first. Once the step is in the log, later calls would have to wait for these
       // reads.
-      await readTended(step, this.#context.store, READ_OBJECTS);
+      await preloadObjectRows(step, this.#context.store, READ_OBJECTS);
       signal.throwIfAborted();
       return this.#context.apply({ kind: "tend-objects", step });
     };

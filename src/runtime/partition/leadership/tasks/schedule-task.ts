@@ -1,16 +1,16 @@
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 import { ScheduleRunner } from "../schedule-runner.ts";
-import { ScheduleTroubles } from "../schedule-troubles.ts";
+import { ScheduleProblems } from "../schedule-troubles.ts";
 
 export interface ScheduleTask extends LeaderTask {
   readonly runner: ScheduleRunner;
-  readonly troubles: ScheduleTroubles;
+  readonly problems: ScheduleProblems;
 }
 
 /** Makes the calls of schedules whose timers fire, and tracks the schedules that cannot call. */
 export function scheduleTask(context: TaskContext): ScheduleTask {
   const { partitionId, store, services, onError } = context;
-  const troubles = new ScheduleTroubles();
+  const problems = new ScheduleProblems();
   const runner = new ScheduleRunner({
     clock: services.clock,
     scheduler: services.scheduler,
@@ -23,13 +23,13 @@ export function scheduleTask(context: TaskContext): ScheduleTask {
   });
   return {
     runner,
-    troubles,
+    problems,
     effectKinds: ["schedule-stopped"],
     start(written) {
-      written.then(() => troubles.read(services.tables(partitionId))).catch(onError);
+      written.then(() => problems.read(services.tables(partitionId))).catch(onError);
     },
     onEffect(effect) {
-      if (effect.kind === "schedule-stopped") troubles.note(effect.name, effect.problem);
+      if (effect.kind === "schedule-stopped") problems.note(effect.name, effect.problem);
     },
     close: () => runner.close(),
   };

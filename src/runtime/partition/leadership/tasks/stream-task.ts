@@ -16,8 +16,11 @@ export function streamTask({ services }: TaskContext, logger: Logger): LeaderTas
       const nowMs = services.clock.monotonicMs();
       if (effect.kind !== "stream-send-refused" || nowMs < quietUntilMs) return;
       quietUntilMs = nowMs + QUIET_MS;
-      const facts = { invocationId: effect.senderId, reason: effect.message };
-      logger.warn("A stream has refused what a handler sent without waiting for the answer", facts);
+      const fields = { invocationId: effect.senderId, reason: effect.message };
+      logger.warn(
+        "A stream has refused what a handler sent without waiting for the answer",
+        fields,
+      );
     },
     close: () => undefined,
   };

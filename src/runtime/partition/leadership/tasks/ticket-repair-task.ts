@@ -43,7 +43,7 @@ export class TicketRepairTask implements LeaderTask {
     if (this.#context.paused()?.released.size !== 0) this.#continueIn(FIRST_ROUND_MS);
   }
 
-  onRelease(): void {
+  onResume(): void {
     if (this.#timer === undefined) this.start();
   }
 
@@ -69,8 +69,8 @@ export class TicketRepairTask implements LeaderTask {
         ? row.tickets.length
         : 0,
     );
-    const granted = await this.#readPage(TICKETS, tickets, ({ place, ticket }) =>
-      place === undefined && !store.isLocal(ticket.invocationId) ? 1 : 0,
+    const granted = await this.#readPage(TICKETS, tickets, ({ place: queuePosition, ticket }) =>
+      queuePosition === undefined && !store.isLocal(ticket.invocationId) ? 1 : 0,
     );
     const command = { kind: "wake-limits", idle: [], claimants, granted } as const;
     // Wait while the outbox is backed up: resent tickets would only pile up in it.

@@ -38,7 +38,7 @@ export class TimerTask implements LeaderTask {
    * Replaces the queue, which lacks the timers that were held. A timer that just fired may fire
    * again.
    */
-  onRelease(): void {
+  onResume(): void {
     this.queue.close();
     this.queue = this.#newQueue();
     this.start();

@@ -43,7 +43,7 @@ export class WindowReviewTask implements LeaderTask {
     this.start();
   }
 
-  onRelease(): void {
+  onResume(): void {
     this.start();
   }
 

@@ -36,7 +36,7 @@ class Cluster {
     },
     requestByPartitionKey: () => Promise.reject(new Error("unused")),
     progress: () => Promise.reject(new Error("unused")),
-    homeBuckets: () => undefined,
+    localBuckets: () => undefined,
   };
 
   readonly pause = () => Promise.resolve();

@@ -78,7 +78,7 @@ test("whole payloads are soon refused there, since lists of commands wait for th
 
   await ask(cluster.node(1).host, "console.payloads", { partitionId: 1, ids: [], bytesMax: 1 });
 
-  expect(inspect.mock.calls).toMatchObject([[{ patienceMs: 2_000 }]]);
+  expect(inspect.mock.calls).toMatchObject([[{ leaderTimeoutMs: 2_000 }]]);
 });
 
 test("of large payloads, a sample has few, and a list reads those at its top first", async () => {

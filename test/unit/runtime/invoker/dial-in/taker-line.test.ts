@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { DialInExchange } from "#runtime/invoker/dial-in/exchange";
-import { TakerLine } from "#runtime/invoker/dial-in/taker-line";
+import { RequestDispatcher } from "#runtime/invoker/dial-in/taker-line";
 
 const NEVER = new AbortController().signal;
 
@@ -11,7 +11,7 @@ function exchange(): DialInExchange {
 
 /** A line with streams of some processes, and the order in which these are given requests. */
 function lineWith(streams: Readonly<Record<string, number>>) {
-  const line = new TakerLine();
+  const line = new RequestDispatcher();
   const turns: string[] = [];
   const wait = async (process: string, signal = NEVER): Promise<void> => {
     if ((await line.take(process, signal)) !== undefined) turns.push(process);

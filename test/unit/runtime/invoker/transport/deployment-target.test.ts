@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 
-import { deploymentPath, targetOf } from "#runtime/invoker/transport/deployment-target";
+import { deploymentPath, deploymentTargetOf } from "#runtime/invoker/transport/deployment-target";
 
 describe("a deployment URI", () => {
   test.each([
@@ -11,7 +11,7 @@ describe("a deployment URI", () => {
     ["https://h:443", true, "h", 443, "h", "/discover"],
     ["http://[::1]:9080/p", false, "::1", 9080, "[::1]:9080", "/p/discover"],
   ] as const)("%s is split", (uri, secure, host, port, authority, path) => {
-    const target = targetOf(uri);
+    const target = deploymentTargetOf(uri);
     expect(target).toMatchObject({ secure, host, port, authority });
     expect(deploymentPath(uri, "/discover")).toBe(path);
   });
@@ -24,6 +24,6 @@ describe("a deployment URI", () => {
     "http://",
     "arn:aws:lambda:eu-west-1:123456789012:function:f:1",
   ])("%j is refused", (uri) => {
-    expect(() => targetOf(uri)).toThrow(/not an absolute URI of http/);
+    expect(() => deploymentTargetOf(uri)).toThrow(/not an absolute URI of http/);
   });
 });

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { PieceReader, pieceHead } from "#runtime/invoker/transport/grpc/piece-reader";
+import { GrpcPayloadReader, grpcPayloadPrefix } from "#runtime/invoker/transport/grpc/piece-reader";
 
 function read(chunks: readonly Uint8Array[]): { readonly bytes: Buffer; readonly rest: boolean } {
   const parts: Buffer[] = [];
-  const reader = new PieceReader((part) => parts.push(Buffer.from(part)));
+  const reader = new GrpcPayloadReader((part) => parts.push(Buffer.from(part)));
   for (const chunk of chunks) reader.push(chunk);
   return { bytes: Buffer.concat(parts), rest: !reader.isComplete };
 }
@@ -16,7 +16,9 @@ test("bytes come out as they went in, however they are cut on the way", () => {
       fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 })),
       cuts,
       (pieces, sizes) => {
-        const sent = Buffer.concat(pieces.flatMap((piece) => [pieceHead(piece.length), piece]));
+        const sent = Buffer.concat(
+          pieces.flatMap((piece) => [grpcPayloadPrefix(piece.length), piece]),
+        );
         const chunks: Buffer[] = [];
         for (let at = 0, i = 0; at < sent.length; i++) {
           const size = sizes[i % sizes.length] as number;
@@ -31,7 +33,7 @@ test("bytes come out as they went in, however they are cut on the way", () => {
 
 test("empty messages bring nothing, and a cut one is missed", () => {
   expect(read([Buffer.alloc(5)])).toEqual({ bytes: Buffer.alloc(0), rest: false });
-  expect(read([pieceHead(3), Buffer.from("ab")]).rest).toBe(true);
+  expect(read([grpcPayloadPrefix(3), Buffer.from("ab")]).rest).toBe(true);
 });
 
 test.each([

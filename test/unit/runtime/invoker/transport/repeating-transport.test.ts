@@ -1,6 +1,6 @@
 // Requests that a peer did not take, against a transport that does what the test says.
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { RepeatingTransport } from "#runtime/invoker/transport/repeating-transport";
+import { ResendingTransport } from "#runtime/invoker/transport/repeating-transport";
 import {
   type RequestStream,
   type StreamHandlers,
@@ -62,7 +62,7 @@ function start() {
     }),
   };
   const heard: string[] = [];
-  const transport = new RepeatingTransport(inner);
+  const transport = new ResendingTransport(inner);
   const stream = transport.open(
     { method: "POST", path: "/", headers: [] },
     {

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { Throttle } from "#runtime/invoker/transport/lambda/throttle";
+import { LambdaThrottle } from "#runtime/invoker/transport/lambda/throttle";
 
 function setUp() {
   const pauses: { readonly delayMs: number; readonly run: () => void }[] = [];
@@ -8,7 +8,7 @@ function setUp() {
     pauses.push({ delayMs, run });
     return { cancel: () => undefined };
   };
-  const throttle = new Throttle({ after }, () => 1);
+  const throttle = new LambdaThrottle({ after }, () => 1);
   const heard: string[] = [];
   const enter = (name: string, wasRefused = false, signal = new AbortController().signal) =>
     void throttle.enter(signal, wasRefused).then(

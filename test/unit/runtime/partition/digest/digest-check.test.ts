@@ -4,7 +4,7 @@ import { WriteBatch } from "#engine";
 import { FakeCluster, idIn, type SlowEngine, until } from "#fixtures/partition-cluster";
 import { request } from "#fixtures/partition-commands";
 import { compareDigests } from "#runtime/partition/digest/compare-digests";
-import { DigestBook } from "#runtime/partition/digest/digest-book";
+import { DigestHistory } from "#runtime/partition/digest/digest-book";
 import { partitionRange } from "#runtime/partition-store/index";
 
 let cluster: FakeCluster;
@@ -143,7 +143,7 @@ describe("digests", () => {
   });
 
   test("are kept for a few states, and waited for", async () => {
-    const book = new DigestBook();
+    const book = new DigestHistory();
     const later = book.find(3);
     const skipped = book.find(2);
     book.note(1, Promise.resolve("one"));

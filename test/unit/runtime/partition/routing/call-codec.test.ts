@@ -8,8 +8,8 @@ import { bytes, DEPLOYMENT, local, request, schedule } from "#fixtures/partition
 import { appendOf, batchOf } from "#fixtures/stream-commands";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
-import { ATTEMPTS } from "#runtime/partition/inspection/leader-questions";
-import { ROWS } from "#runtime/partition/inspection/rows-question";
+import { ATTEMPTS_QUERY } from "#runtime/partition/inspection/leader-questions";
+import { ROWS_QUERY } from "#runtime/partition/inspection/rows-question";
 import {
   decodeAnswer,
   encodeAnswer,
@@ -203,9 +203,11 @@ describe("between nodes", () => {
 
   test("rows and attempts arrive as they were sent", () => {
     const page = { rows: [{ key: bytes("k"), value: new Uint8Array(0) }], isLast: true, node: 2 };
-    expect(decode(ROWS.answer, encode(ROWS.answer, page))).toEqual(page);
+    expect(decode(ROWS_QUERY.answer, encode(ROWS_QUERY.answer, page))).toEqual(page);
     const attempts = { attempts: [{ attempt: undefined }, { attempt: ATTEMPT }] };
-    expect(decode(ATTEMPTS.answer, encode(ATTEMPTS.answer, attempts))).toEqual(attempts);
+    expect(decode(ATTEMPTS_QUERY.answer, encode(ATTEMPTS_QUERY.answer, attempts))).toEqual(
+      attempts,
+    );
   });
 
   test("an answer tells who may lead", () => {

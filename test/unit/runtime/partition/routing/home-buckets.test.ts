@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { partitionKeyHigh32, partitionKeyLow32 } from "#core/model/index";
 import { target } from "#fixtures/partition-commands";
-import { type IdSources, identify } from "#runtime/calls/call-identity";
-import { HomeBuckets, homeShare } from "#runtime/partition/routing/home-buckets";
+import { type IdSources, identifyCall } from "#runtime/calls/call-identity";
+import { LocalBuckets, localShare } from "#runtime/partition/routing/home-buckets";
 import { equalKeyRange, PartitionTable } from "../../../../../cluster/partitioning/index.ts";
 import { SimRandom } from "../../../../simulation/sim-random.ts";
 
@@ -23,7 +23,7 @@ class Node {
   led = new Set([1, 4, 7, 10]);
   attempts = 0;
   load = { own: 0.9, others: [0.9, 0.9] };
-  readonly home = new HomeBuckets({
+  readonly localBuckets = new LocalBuckets({
     clock: { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs },
     table: TABLE,
     isLedHere: (partitionId) => this.led.has(partitionId),
@@ -41,7 +41,7 @@ class Node {
   readonly #sources: IdSources = {
     clock: { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs },
     random: new SimRandom(7),
-    partitions: { homeBuckets: (service) => this.home.next(service) },
+    partitions: { localBuckets: (service) => this.localBuckets.next(service) },
   };
 
   /** Share of many calls that go to partitions led here. */
@@ -50,7 +50,7 @@ class Node {
     for (let call = 0; call < 1_000; call++) {
       const key = idempotencyKey === "" ? undefined : `${idempotencyKey}${call}`;
       const details = { target: TARGET, idempotencyKey: key, mayMissOutcome };
-      const { id } = identify(details, undefined, this.#sources);
+      const { id } = identifyCall(details, undefined, this.#sources);
       const partition = TABLE.partitionIdOfHalves(partitionKeyHigh32(id), partitionKeyLow32(id));
       if (this.led.has(partition)) staying++;
     }
@@ -65,7 +65,7 @@ describe("calls of plain services", () => {
     expect(node.stayingShare({ mayMissOutcome: false })).toBe(1);
 
     node.led = new Set([0, 2, 3]);
-    node.home.forget();
+    node.localBuckets.forget();
     expect(node.stayingShare()).toBe(1);
   });
 
@@ -100,7 +100,7 @@ describe("calls of plain services", () => {
 });
 
 test("a node with little to do keeps its calls, however idle the others are", () => {
-  expect(homeShare({ own: 0.4, others: [0, 0] })).toBe(1);
-  expect(homeShare({ own: 0.9, others: [] })).toBe(1);
-  expect(homeShare({ own: 1, others: [0, 0] })).toBeCloseTo(1 / 3);
+  expect(localShare({ own: 0.4, others: [0, 0] })).toBe(1);
+  expect(localShare({ own: 0.9, others: [] })).toBe(1);
+  expect(localShare({ own: 1, others: [0, 0] })).toBeCloseTo(1 / 3);
 });

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { systemScheduler } from "#async/timers";
 import { bytes, KEPT, local, NOT_KEPT, request } from "#fixtures/partition-commands";
 import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
-import { LostAnswers } from "#runtime/partition/routing/lost-answers";
+import { ReplyCache } from "#runtime/partition/routing/lost-answers";
 
 const id = local("called");
 
@@ -16,8 +16,8 @@ function resultOf(length: number): PartitionReply {
   return { kind: "result", invocationId: id, target: undefined, result, expiresAtMs: undefined };
 }
 
-function answersAt(monotonicMs: () => number): LostAnswers {
-  return new LostAnswers({ clock: { nowMs: () => 0, monotonicMs }, scheduler: systemScheduler });
+function answersAt(monotonicMs: () => number): ReplyCache {
+  return new ReplyCache({ clock: { nowMs: () => 0, monotonicMs }, scheduler: systemScheduler });
 }
 
 describe("answers of calls", () => {

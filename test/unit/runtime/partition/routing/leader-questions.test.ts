@@ -2,7 +2,7 @@
 // upgraded: questions and answers stay what they were, to the byte.
 import { expect, test } from "vitest";
 import { decode, encode } from "#base/wire-codec";
-import { LEADER_QUESTIONS } from "#runtime/partition/inspection/leader-questions";
+import { LEADER_QUERIES } from "#runtime/partition/inspection/leader-questions";
 
 const ID = "inv_182lrYEnoiP53OHhp9SfuwGtlySdCs7Qpo";
 const ID_HEX = Buffer.from(ID).toString("hex");
@@ -54,7 +54,7 @@ const SENT: Readonly<Record<string, readonly [object, string, object, string]>> 
 };
 
 test.each(Object.entries(SENT))("%s", (service, [request, requestHex, answer, answerHex]) => {
-  const question = LEADER_QUESTIONS.find((each) => each.service === service);
+  const question = LEADER_QUERIES.find((each) => each.service === service);
   if (question === undefined) throw new Error(`Nobody answers ${service}`);
   for (const [codec, value, hex] of [
     [question.request, request, requestHex],

@@ -15,7 +15,7 @@ import {
   target,
 } from "#fixtures/partition-commands";
 import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
-import { forwardedRequestCodec, SERVICES } from "#runtime/partition/routing/call-codec";
+import { forwardedRequestCodec, PARTITION_SERVICES } from "#runtime/partition/routing/call-codec";
 
 const LEADER = 1;
 const CALLER = 2;
@@ -77,7 +77,7 @@ describe.each([
 
 test("a call that the tables have forgotten is answered with its result", async () => {
   const id = idIn(0, "lost-result");
-  cluster.network.loseAnswersOf.push(SERVICES.request);
+  cluster.network.loseAnswersOf.push(PARTITION_SERVICES.request);
 
   const answer = await ask(CALLER, id, call(id, target({ handler: "echo" })));
 
@@ -117,7 +117,7 @@ test("a forgotten key may be used again through a node of the build before an up
   const send = () =>
     cluster.network
       .callsOf(CALLER)
-      .call({ nodeId: LEADER, service: SERVICES.request }, payload, {});
+      .call({ nodeId: LEADER, service: PARTITION_SERVICES.request }, payload, {});
 
   await send();
   await until(() => statusOf(id) === undefined);
@@ -133,7 +133,7 @@ test("what is asked of a schedule is done once, and answered as the first time",
   const partitionId = cluster.node(LEADER).host.partitionOf(scheduleId);
   await cluster.group(partitionId).elect(LEADER);
   const askOnce = (asked: PartitionRequest) => {
-    cluster.network.loseAnswersOf.push(SERVICES.request);
+    cluster.network.loseAnswersOf.push(PARTITION_SERVICES.request);
     return ask(CALLER, scheduleId, asked);
   };
   const change = (kind: "trigger" | "delete") =>

@@ -11,7 +11,7 @@ import { request, target } from "#fixtures/partition-commands";
 import {
   deliveryCodec,
   forwardedRequestCodec,
-  SERVICES,
+  PARTITION_SERVICES,
 } from "#runtime/partition/routing/call-codec";
 
 const PARTITION = 1;
@@ -57,15 +57,15 @@ const NOBODY = "inv_1" as InvocationId;
 
 describe("a malformed message of another node", () => {
   test.each<[string, string, () => Uint8Array]>([
-    ["without a required field", SERVICES.deliver, withoutTarget],
+    ["without a required field", PARTITION_SERVICES.deliver, withoutTarget],
     [
       "for something that is no invocation",
-      SERVICES.deliver,
+      PARTITION_SERVICES.deliver,
       () => delivery({ kind: "kill", targetId: NOBODY }),
     ],
     [
       "that completes with a command",
-      SERVICES.deliver,
+      PARTITION_SERVICES.deliver,
       () => {
         const targetId = idIn(PARTITION, "target");
         const result = { kind: "void" } as const;
@@ -75,7 +75,7 @@ describe("a malformed message of another node", () => {
     ],
     [
       "that asks for something that is no invocation",
-      SERVICES.request,
+      PARTITION_SERVICES.request,
       () => {
         const asked = { kind: "cancel-invocation", invocationId: NOBODY } as const;
         const facts = { partitionId: PARTITION, deduplicationId: undefined, request: asked };
@@ -88,7 +88,7 @@ describe("a malformed message of another node", () => {
 
     await expect(send(service, make())).rejects.toThrow(WireFormatError);
     expect(group.entries.length).toBe(before);
-    await send(SERVICES.deliver, delivery(invoke("next")));
+    await send(PARTITION_SERVICES.deliver, delivery(invoke("next")));
     await group.settled();
 
     const [record] = group.entries.slice(before);

@@ -4,7 +4,7 @@ import type { InvocationId } from "#core/model/index";
 import { FakeCluster, idIn, until } from "#fixtures/partition-cluster";
 import { request, target } from "#fixtures/partition-commands";
 import type { PartitionReply } from "#runtime/partition/index";
-import { SERVICES } from "#runtime/partition/routing/call-codec";
+import { PARTITION_SERVICES } from "#runtime/partition/routing/call-codec";
 
 let cluster: FakeCluster;
 
@@ -44,21 +44,25 @@ describe("messages to a partition that is led elsewhere", () => {
   });
 
   test("are applied once when they arrive twice", async () => {
-    cluster.network.duplicate.push(SERVICES.deliver, SERVICES.deliver, SERVICES.deliver);
+    cluster.network.duplicate.push(
+      PARTITION_SERVICES.deliver,
+      PARTITION_SERVICES.deliver,
+      PARTITION_SERVICES.deliver,
+    );
     const replies = await Promise.all(NAMES.map((name) => relay(1, name, 0, 1)));
     expect(new Set(replies.map(text))).toEqual(new Set(["called"]));
     expect([...cluster.ledger].sort()).toEqual(callees(1, NAMES));
   });
 
   test("are sent again when the acknowledgement is lost", async () => {
-    cluster.network.loseAnswersOf.push(SERVICES.deliver, SERVICES.deliver);
+    cluster.network.loseAnswersOf.push(PARTITION_SERVICES.deliver, PARTITION_SERVICES.deliver);
     const replies = await Promise.all(NAMES.map((name) => relay(1, name, 0, 1)));
     expect(new Set(replies.map(text))).toEqual(new Set(["called"]));
     expect([...cluster.ledger].sort()).toEqual(callees(1, NAMES));
   });
 
   test("keep their order when a call is lost", async () => {
-    cluster.network.loseCallsOf.push(SERVICES.deliver);
+    cluster.network.loseCallsOf.push(PARTITION_SERVICES.deliver);
     const group = cluster.group(1);
     const before = group.entries.length;
     const replies = await Promise.all(NAMES.map((name) => relay(1, name, 0, 1)));

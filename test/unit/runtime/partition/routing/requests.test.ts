@@ -5,7 +5,7 @@ import { decodeRecord } from "#core/records/command-codec";
 import { FakeCluster, idIn, until } from "#fixtures/partition-cluster";
 import { bytes, request, target } from "#fixtures/partition-commands";
 import { callerOf, type PartitionReply, type PartitionRequest } from "#runtime/partition/index";
-import { SERVICES } from "#runtime/partition/routing/call-codec";
+import { PARTITION_SERVICES } from "#runtime/partition/routing/call-codec";
 
 let cluster: FakeCluster;
 
@@ -72,7 +72,7 @@ describe("a request", () => {
   test("goes to another node only when another node leads", async () => {
     const id = idIn(0, "local");
     await ask(1, id, invocation(id));
-    expect(cluster.network.counts.get(SERVICES.request)).toBeUndefined();
+    expect(cluster.network.counts.get(PARTITION_SERVICES.request)).toBeUndefined();
   });
 
   test("is found by a node that holds no replica", async () => {
@@ -90,7 +90,7 @@ describe("a request", () => {
     group.fullNode = 1;
     const ids = [1, 2].map((nodeId) => idIn(0, `full-${nodeId}`));
     const answers = ids.map((id, index) => ask(index + 1, id, invocation(id)));
-    await until(() => cluster.network.counts.get(SERVICES.request) !== undefined);
+    await until(() => cluster.network.counts.get(PARTITION_SERVICES.request) !== undefined);
 
     await group.elect(2);
 
@@ -261,7 +261,7 @@ describe("a result that is kept for ever", () => {
 
 describe("a request whose answer is lost", () => {
   test("runs an invocation once", async () => {
-    cluster.network.loseAnswersOf.push(SERVICES.request);
+    cluster.network.loseAnswersOf.push(PARTITION_SERVICES.request);
     const id = idIn(0, "once");
     expect(text(await ask(2, id, invocation(id)))).toBe("echo");
     expect(cluster.ledger).toEqual([id]);
@@ -269,15 +269,15 @@ describe("a request whose answer is lost", () => {
 
   test("is not called refused when the leader has no room for it again", async () => {
     const { network } = cluster;
-    network.loseAnswersOf.push(SERVICES.request);
-    network.refuseCallsOf.push(SERVICES.request, SERVICES.request);
+    network.loseAnswersOf.push(PARTITION_SERVICES.request);
+    network.refuseCallsOf.push(PARTITION_SERVICES.request, PARTITION_SERVICES.request);
     const id = idIn(0, "done");
     expect(text(await ask(2, id, invocation(id)))).toBe("echo");
     expect(cluster.ledger).toEqual([id]);
   });
 
   test("is called refused where it never began", async () => {
-    cluster.network.refuseCallsOf.push(SERVICES.request);
+    cluster.network.refuseCallsOf.push(PARTITION_SERVICES.request);
     const id = idIn(0, "never");
     await expect(ask(2, id, invocation(id))).rejects.toMatchObject({
       code: "PARTITION_OVERLOADED",
@@ -289,7 +289,7 @@ describe("a request whose answer is lost", () => {
     const id = idIn(0, "signalled");
     const answer = ask(1, id, invocation(id, "hold"));
     await cluster.node(1).invoker.whenRunning(id);
-    cluster.network.loseAnswersOf.push(SERVICES.request);
+    cluster.network.loseAnswersOf.push(PARTITION_SERVICES.request);
     expect(await ask(2, id, signal(id))).toEqual({ kind: "done" });
     expect(await journalLength(1, id)).toBe(2);
     expect(await ask(2, id, signal(id))).toEqual({ kind: "done" });
@@ -318,7 +318,7 @@ describe("a request whose answer is lost", () => {
   test("restarts an invocation once, and names the same new one", async () => {
     const id = idIn(0, "restarted");
     await ask(1, id, invocation(id));
-    cluster.network.loseAnswersOf.push(SERVICES.request);
+    cluster.network.loseAnswersOf.push(PARTITION_SERVICES.request);
     const restart = {
       kind: "restart-invocation",
       invocationId: id,
@@ -364,7 +364,7 @@ describe("a request whose answer is lost", () => {
     const id = idIn(0, "cancelled");
     void ask(3, id, invocation(id, "hold", "send"));
     await cluster.node(1).invoker.whenRunning(id);
-    cluster.network.loseAnswersOf.push(SERVICES.request);
+    cluster.network.loseAnswersOf.push(PARTITION_SERVICES.request);
     const cancel = { kind: "cancel-invocation", invocationId: id } as const;
     expect(await ask(2, id, cancel)).toEqual({ kind: "accepted" });
     expect(await journalLength(1, id)).toBe(2);
