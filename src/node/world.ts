@@ -7,7 +7,7 @@ import type { Clock, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import type { ClusterOptions, NodeTransport, ToolCallAuditor } from "#cluster";
-import type { KafkaWorld } from "#connectors/kafka/index";
+import type { KafkaEnvironment } from "#connectors/kafka/index";
 import type { Conditions } from "#core/conditions/condition-table";
 import type { openRocksDbEngine } from "#engine";
 import type { StetConfiguration } from "#platform/config/index";
@@ -37,7 +37,7 @@ export interface NodeWorld {
   /** Opens an object store by its address. Without it, the node opens a folder or a bucket. */
   readonly openObjectStore?: (destination: string) => ObjectStore;
   /** Connects to Kafka brokers. Without it, the node uses sockets and real time. */
-  readonly kafka?: KafkaWorld;
+  readonly kafka?: KafkaEnvironment;
   /**
    * Opens the folder that records which invocation's message crashed the process. Returns undefined
    * in a world where no message can.

@@ -9,7 +9,7 @@ import { afterAll, describe, expect, test } from "vitest";
 import { chooseRestorePoint, listBackups } from "#backup/backups/index";
 import { assertPresent } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import type { EventBook } from "#connectors/events/event-book";
+import type { EventsDocument } from "#connectors/events/event-book";
 import { FOLDERS_DOCUMENT } from "#core/api-types/backups";
 import type { KeyReport } from "#core/api-types/operators";
 import { unavailable } from "../unit/backup/snapshots/memory-store.ts";
@@ -455,7 +455,7 @@ describe("a restored cluster", () => {
 
     const read = async <T>(name: string) =>
       decodeJson<T>((await metadataOf(copy)?.get(name))?.contents ?? new Uint8Array());
-    expect((await read<EventBook>("schema/events")).destinations).toMatchObject([
+    expect((await read<EventsDocument>("schema/events")).destinations).toMatchObject([
       { name: "shop", receiver: { secrets: [{ text: secretOf("b") }] } },
     ]);
     expect(await read("access/revoked-certificates")).toEqual(revoked);

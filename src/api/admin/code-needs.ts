@@ -3,7 +3,7 @@
  * deployment states and removals all use this count.
  */
 
-import { ANY, parseSink } from "#connectors/subscriptions/sink";
+import { ANY_NAME, parseSink } from "#connectors/subscriptions/sink";
 import {
   type CodeNeed,
   countedAs,
@@ -135,7 +135,7 @@ async function findSources(
   for (const { id, sink } of identity.limits === undefined ? await subscriptions.list() : []) {
     const target = parseSink(sink);
     // Skip subscriptions with the handler `*`, because each record selects its handler.
-    if (target.handler !== ANY) add({ kind: "subscription", ...target, example: id });
+    if (target.handler !== ANY_NAME) add({ kind: "subscription", ...target, example: id });
   }
   return [...found.values()];
 }

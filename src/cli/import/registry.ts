@@ -3,7 +3,11 @@ import { isDeepStrictEqual } from "node:util";
 import { forEachLimited } from "#async/for-each-limited";
 import { errorMessage } from "#base/error-message";
 import { urlPath } from "#base/url-path";
-import { checkProperties, overlay, type Properties } from "#connectors/kafka/properties";
+import {
+  checkProperties,
+  type KafkaProperties,
+  mergeProperties,
+} from "#connectors/kafka/properties";
 import { IMPORT_PATH } from "#core/api-types/import";
 import type { RegisteredDeployment, ServiceReply } from "#core/api-types/registry";
 import { type InvocationId, queueIdOf, SERVICE_SETTINGS } from "#core/model/index";
@@ -158,7 +162,7 @@ function ownIdOf({ id, service_name: service, lock_name: lock, ...queue }: Sourc
 }
 
 interface KafkaClusters {
-  readonly clusters: readonly { readonly name: string; readonly properties: Properties }[];
+  readonly clusters: readonly { readonly name: string; readonly properties: KafkaProperties }[];
 }
 
 async function planKafka(
@@ -168,12 +172,13 @@ async function planKafka(
 ): Promise<readonly Step[]> {
   const present = (await run.client.call<KafkaClusters>("/kafka-clusters")).clusters;
   const subscribed = (await listSubscriptions(run.client)).map(({ id }) => id);
-  const check = (what: string, own: Properties, advice: string): void => {
+  const check = (what: string, own: KafkaProperties, advice: string): void => {
     const hidden = Object.keys(own).filter((name) => own[name] === "***");
     if (hidden.length > 0)
       obstacles.push(`Restate hides ${hidden.join(", ")} of ${what}. ${advice}`);
     try {
-      if (hidden.length === 0) checkProperties(overlay({ "bootstrap.servers": "any" }, own));
+      if (hidden.length === 0)
+        checkProperties(mergeProperties({ "bootstrap.servers": "any" }, own));
     } catch (error) {
       obstacles.push(`Stet cannot use ${what}: ${errorMessage(error)}. ${advice}`);
     }

@@ -10,22 +10,22 @@ import { type DocumentStore, VersionedDocument } from "#platform/documents/versi
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { parseCursor, printCursor } from "./cursor.ts";
 import { type ExportTask, exportFile } from "./export-files.ts";
-import { FeedKeeper, type FeedKeeperOptions } from "./feed-keeper.ts";
+import { FeedController, type FeedControllerOptions } from "./feed-keeper.ts";
 import {
   FeedPartitions,
   type FeedPartitionsOptions,
-  feedIsOff,
-  otherFeed,
+  feedOffError,
+  foreignCursorError,
+  LONG_POLL_MS,
   sinkAt,
   sinkOf,
-  WAIT_MS,
 } from "./feed-partitions.ts";
 import { FeedReader, type FollowRequest } from "./feed-reader.ts";
 import { statusOf } from "./feed-status.ts";
 import {
-  DEFAULT_CHOICES,
-  type FeedChoices,
+  DEFAULT_FEED_SETTINGS,
   type FeedSettings,
+  type FeedUserSettings,
   SETTINGS_FORMAT,
   type SettingsDocument,
   sinkNames,
@@ -36,7 +36,7 @@ const READERS_MAX = 64;
 const EXPORT_SLICE_MS = 3_000;
 const FEED_ID_BYTES = 6;
 
-export interface ChangeFeedOptions extends FeedPartitionsOptions, FeedKeeperOptions {
+export interface ChangeFeedOptions extends FeedPartitionsOptions, FeedControllerOptions {
   readonly documents: DocumentStore;
   readonly random: Random;
   format(): number;
@@ -62,7 +62,7 @@ export class ChangeFeed {
   static async open(options: ChangeFeedOptions): Promise<ChangeFeed> {
     const feed = new ChangeFeed(options);
     await feed.#stored.open();
-    void new FeedKeeper(options, feed).run();
+    void new FeedController(options, feed).run();
     return feed;
   }
 
@@ -84,7 +84,7 @@ export class ChangeFeed {
   }
 
   /** Turns the feed on, or changes its settings. Resolves when every partition has applied them. */
-  async enable(choices: Partial<FeedChoices>): Promise<void> {
+  async enable(choices: Partial<FeedUserSettings>): Promise<void> {
     const { format, random, producer } = this.#options;
     if (!allows(format(), "change-feed")) {
       const text = 'The change feed can be turned on after "stet cluster finish-upgrade"';
@@ -100,7 +100,12 @@ export class ChangeFeed {
     }
     if (choices.export) await this.#tryWriting(choices.export.destination);
     const feedId = Buffer.from(random.nextBytes(FEED_ID_BYTES)).readUIntBE(0, FEED_ID_BYTES);
-    await this.#change((settings) => ({ ...DEFAULT_CHOICES, feedId, ...settings, ...choices }));
+    await this.#change((settings) => ({
+      ...DEFAULT_FEED_SETTINGS,
+      feedId,
+      ...settings,
+      ...choices,
+    }));
     await Promise.all(this.partitions.ids.map((id) => this.converge(id)));
   }
 
@@ -149,7 +154,7 @@ export class ChangeFeed {
       if (this.document.settings === undefined) throw error;
       return this.document;
     });
-    if (settings === undefined) throw feedIsOff();
+    if (settings === undefined) throw feedOffError();
     return settings;
   }
 
@@ -164,7 +169,7 @@ export class ChangeFeed {
       untilCursor === undefined
         ? { feedId, positions: (await this.partitions.heads(feedId)).map(endOfChanges) }
         : parseCursor(untilCursor);
-    if (until.feedId !== feedId) throw otherFeed();
+    if (until.feedId !== feedId) throw foreignCursorError();
     const endMs = clock.monotonicMs() + EXPORT_SLICE_MS;
     const files: ExportedFile[] = [];
     for (const [index, id] of this.partitions.ids.entries()) {
@@ -257,7 +262,7 @@ export class ChangeFeed {
   ): Promise<ChangePosition> {
     let after = start;
     while (after.number < number) {
-      const { rows } = await this.partitions.read(id, { feedId, after, waitMs: WAIT_MS });
+      const { rows } = await this.partitions.read(id, { feedId, after, waitMs: LONG_POLL_MS });
       const row = rows.findLast((each) => each.number <= number);
       if (row !== undefined) after = { number: row.number, mark: row.mark };
     }

@@ -6,13 +6,13 @@ import type { ChangePosition } from "#core/state-machine/index";
 
 const FORMAT = 1;
 
-export interface Cursor {
+export interface FeedCursor {
   readonly feedId: number;
   /** One position per partition, in the order of the partition table. */
   readonly positions: readonly ChangePosition[];
 }
 
-export function printCursor({ feedId, positions }: Cursor): string {
+export function printCursor({ feedId, positions }: FeedCursor): string {
   const writer = new ByteWriter();
   for (const value of [FORMAT, feedId, positions.length]) writer.writeVarint(value);
   for (const { number, mark } of positions) {
@@ -23,7 +23,7 @@ export function printCursor({ feedId, positions }: Cursor): string {
 }
 
 /** @throws ServerError `INVALID_ARGUMENT` */
-export function parseCursor(text: string): Cursor {
+export function parseCursor(text: string): FeedCursor {
   const reader = new ByteReader(Buffer.from(text, "base64url"));
   try {
     reader.readVarint();

@@ -8,7 +8,7 @@ import {
   endOfChanges,
 } from "#core/state-machine/index";
 import type { ObjectStore } from "#platform/object-store/object-store";
-import { type FeedPartitions, sinkAt, sinkOf, WAIT_MS } from "./feed-partitions.ts";
+import { type FeedPartitions, LONG_POLL_MS, sinkAt, sinkOf } from "./feed-partitions.ts";
 
 const DAY_MS = 24 * 60 * 60_000;
 /**
@@ -77,7 +77,7 @@ async function readFileRows(
   let bytes = 0;
   let after = sink.position;
   while (after.number < upTo && (isPlanned || (rows.length < FILE_ROWS && bytes < FILE_BYTES))) {
-    const page = await partitions.read(partitionId, { feedId, after, waitMs: WAIT_MS });
+    const page = await partitions.read(partitionId, { feedId, after, waitMs: LONG_POLL_MS });
     bytes += page.bytes;
     for (const row of page.rows) {
       const isLater = row.timeMs >= until.timeMs || dayOf(row) !== dayOf(rows[0] ?? row);
@@ -103,7 +103,7 @@ export function lastDueMs(at: string, nowMs: number): number {
  * Returns whether unexported changes have used half of the retention's time or bytes, and so cannot
  * wait for the nightly export.
  */
-export function isUrgent(head: ChangeLogHead, sinkName: string, nowMs: number): boolean {
+export function isExportUrgent(head: ChangeLogHead, sinkName: string, nowMs: number): boolean {
   const { settings, segments } = head;
   const { position } = sinkOf(head, sinkName);
   const waiting = segments.filter(({ number }) => number > position.number);

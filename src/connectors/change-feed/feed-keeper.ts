@@ -10,7 +10,7 @@ import type { KafkaSender } from "#connectors/kafka/index";
 import type { Conditions } from "#core/conditions/condition-table";
 import { hasCode } from "#core/errors/index";
 import type { ChangeLogHead } from "#core/state-machine/index";
-import { type ExportTask, isUrgent, lastDueMs } from "./export-files.ts";
+import { type ExportTask, isExportUrgent, lastDueMs } from "./export-files.ts";
 import { type FeedPartitions, newSinks } from "./feed-partitions.ts";
 import { destinationStatus, type FeedMetrics, storedBytes } from "./feed-status.ts";
 import { publishPage } from "./publish-to-kafka.ts";
@@ -22,7 +22,7 @@ const RETRY_MS = { settings: 1_000, kafka: 2_000, export: 30_000 } as const;
 
 type Job = keyof typeof RETRY_MS;
 
-export interface FeedKeeperOptions {
+export interface FeedControllerOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
@@ -34,7 +34,7 @@ export interface FeedKeeperOptions {
 }
 
 /** The part of `ChangeFeed` that the controller uses. */
-interface KeptFeed {
+interface ControlledFeed {
   readonly partitions: FeedPartitions;
   readonly closing: AbortSignal;
   readonly document: SettingsDocument;
@@ -44,16 +44,16 @@ interface KeptFeed {
 }
 
 /** Checks the partitions that this node leads once a second, and starts the jobs that are due. */
-export class FeedKeeper {
-  readonly #options: FeedKeeperOptions;
-  readonly #feed: KeptFeed;
+export class FeedController {
+  readonly #options: FeedControllerOptions;
+  readonly #feed: ControlledFeed;
   /** The running jobs, as "job partition". */
   readonly #running = new Set<string>();
   readonly #failures = new Map<string, { job: Job; partition: number; detail: string }>();
   /** By partition: the destination and due time of its last nightly export. */
   readonly #exported = new Map<number, string>();
 
-  constructor(options: FeedKeeperOptions, feed: KeptFeed) {
+  constructor(options: FeedControllerOptions, feed: ControlledFeed) {
     this.#options = options;
     this.#feed = feed;
   }
@@ -63,13 +63,13 @@ export class FeedKeeper {
     const { closing, partitions } = this.#feed;
     while (!closing.aborted) {
       const led = partitions.led();
-      if (!this.#options.isPaused()) for (const [id, head] of led) this.#care(id, head);
+      if (!this.#options.isPaused()) for (const [id, head] of led) this.#startDueJobs(id, head);
       this.#report(led.flatMap(([, head]) => head ?? []));
       await sleep(this.#options.scheduler, TICK_MS, closing);
     }
   }
 
-  #care(id: number, head: ChangeLogHead | undefined): void {
+  #startDueJobs(id: number, head: ChangeLogHead | undefined): void {
     const { revision, settings } = this.#feed.document;
     if (revision === 0) return;
     const keepFromMs = this.#options.clock.nowMs() - (settings?.retentionMs ?? 0);
@@ -103,7 +103,7 @@ export class FeedKeeper {
     const nowMs = this.#options.clock.nowMs();
     const dueMs = lastDueMs(at, nowMs);
     const night = `${destination} ${dueMs}`;
-    const isEarly = isUrgent(head, destination, nowMs);
+    const isEarly = isExportUrgent(head, destination, nowMs);
     const isUnfinished = head.sinks.some((sink) => sink.name === destination && sink.plannedUpTo);
     if (!isEarly && !isUnfinished && this.#exported.get(id) === night) return;
     const until = { number: Number.POSITIVE_INFINITY, timeMs: isEarly ? nowMs : dueMs };

@@ -13,16 +13,16 @@ import type { PartitionHost } from "#runtime/partition/index";
 import type { Encryption } from "#security/encryption/index";
 import { eventOf, type FeedEvent } from "./feed-event.ts";
 import {
+  type FeedReadQuery,
+  type FeedReadResponse,
+  feedReadResponseCodec,
   READ_INSPECTOR,
-  type ReadAnswer,
-  type ReadQuestion,
-  readAnswerCodec,
   readPartition,
 } from "./read-partition.ts";
-import { type FeedChoices, type SettingsDocument, sinkNames } from "./settings.ts";
+import { type FeedUserSettings, type SettingsDocument, sinkNames } from "./settings.ts";
 
 /** Maximum time for which a leader holds a long poll while there is no change. */
-export const WAIT_MS = 3_000;
+export const LONG_POLL_MS = 3_000;
 
 export interface FeedPartitionsOptions {
   readonly host: PartitionHost;
@@ -35,7 +35,7 @@ export interface FeedPartitionsOptions {
   encryption(): Encryption | undefined;
 }
 
-export interface Page {
+export interface ChangePage {
   readonly head: ChangeLogHead;
   readonly readableUpTo: number;
   readonly rows: readonly ChangeRow[];
@@ -54,12 +54,12 @@ export class FeedPartitions {
     this.#options = options;
     this.#latest = latest;
     this.ids = [...partitionKeys.keys()];
-    host.addInspector(READ_INSPECTOR, async ({ partitionId }, question) => {
+    host.addInspector(READ_INSPECTOR, async ({ partitionId }, query) => {
       const table = host.processor(partitionId)?.store.changes;
       if (table === undefined) throw new ServerError("PARTITION_NOT_LEADER", "The replica is gone");
       return encode(
-        readAnswerCodec,
-        await readPartition(table, question as ReadQuestion, scheduler),
+        feedReadResponseCodec,
+        await readPartition(table, query as FeedReadQuery, scheduler),
       );
     });
   }
@@ -79,15 +79,15 @@ export class FeedPartitions {
   /**
    * @throws ServerError `CURSOR_EXPIRED`, `CURSOR_FOREIGN`, `CHANGE_FEED_OFF`, or a routing error
    */
-  async read(partitionId: number, question: ReadQuestion): Promise<Page> {
-    let answer = await this.#ask(partitionId, question);
+  async read(partitionId: number, query: FeedReadQuery): Promise<ChangePage> {
+    let answer = await this.#query(partitionId, query);
     if (answer.problem === "other-feed") {
       // Either the request or the partition has outdated settings.
       const document = await this.#latest();
-      if (document.settings === undefined) throw feedIsOff();
-      if (document.settings.feedId !== question.feedId) throw otherFeed();
+      if (document.settings === undefined) throw feedOffError();
+      if (document.settings.feedId !== query.feedId) throw foreignCursorError();
       await this.configure(partitionId, document);
-      answer = await this.#ask(partitionId, question);
+      answer = await this.#query(partitionId, query);
     }
     const { head, problem, readableUpTo, rows } = answer;
     if (head === undefined || problem !== undefined) throw errorOf(problem, partitionId);
@@ -123,7 +123,7 @@ export class FeedPartitions {
     // Store a position for each new destination now, so that changes that expire before its first
     // delivery are noticed as lost.
     const { feedId } = settings;
-    const { head } = await this.#ask(partitionId, { feedId });
+    const { head } = await this.#query(partitionId, { feedId });
     for (const sink of head === undefined ? [] : newSinks(head, settings)) {
       await this.move(partitionId, feedId, sink, sink);
     }
@@ -143,9 +143,9 @@ export class FeedPartitions {
     return reply.kind === "done";
   }
 
-  async #ask(partitionId: number, request: ReadQuestion): Promise<ReadAnswer> {
+  async #query(partitionId: number, request: FeedReadQuery): Promise<FeedReadResponse> {
     const answer = await this.#options.host.inspect({ partitionId, name: READ_INSPECTOR, request });
-    return decode(readAnswerCodec, answer ?? new Uint8Array());
+    return decode(feedReadResponseCodec, answer ?? new Uint8Array());
   }
 }
 
@@ -157,7 +157,7 @@ export function sinkOf({ sinks, start }: ChangeLogHead, name: string): ChangeSin
 }
 
 /** The destinations for which a partition has no position yet. */
-export function newSinks(head: ChangeLogHead, choices: FeedChoices): readonly ChangeSink[] {
+export function newSinks(head: ChangeLogHead, choices: FeedUserSettings): readonly ChangeSink[] {
   const names = Object.values(sinkNames(choices)).filter((name) => name !== undefined);
   return names.map((name) => sinkOf(head, name)).filter((sink) => !head.sinks.includes(sink));
 }
@@ -167,19 +167,19 @@ export function sinkAt(name: string, { number, mark }: ChangeSink["position"]): 
   return { name, position: { number, mark }, plannedUpTo: undefined };
 }
 
-export function feedIsOff(): ServerError {
+export function feedOffError(): ServerError {
   const text = 'The change feed is off. Turn it on with "stet change-feed enable"';
   return new ServerError("CHANGE_FEED_OFF", text);
 }
 
-export function otherFeed(): ServerError {
+export function foreignCursorError(): ServerError {
   const text =
     "The cursor is from another cluster, from before the change feed was turned off, or from " +
     "before a restore into another number of partitions";
   return new ServerError("CURSOR_FOREIGN", text);
 }
 
-function errorOf(problem: ReadAnswer["problem"], partitionId: number): ServerError {
+function errorOf(problem: FeedReadResponse["problem"], partitionId: number): ServerError {
   if (problem === "expired") {
     const text = `The retention has removed unread changes of partition ${partitionId}`;
     return new ServerError("CURSOR_EXPIRED", text);

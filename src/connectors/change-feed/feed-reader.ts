@@ -8,7 +8,7 @@ import { type ChangePosition, type ChangeRow, endOfChanges } from "#core/state-m
 import { isWithinRestrictions, type TokenRestrictions } from "#security/permissions/limits";
 import { parseCursor, printCursor } from "./cursor.ts";
 import type { FeedEvent } from "./feed-event.ts";
-import { type FeedPartitions, otherFeed, WAIT_MS } from "./feed-partitions.ts";
+import { type FeedPartitions, foreignCursorError, LONG_POLL_MS } from "./feed-partitions.ts";
 
 const RETRY_MS = 500;
 
@@ -51,9 +51,9 @@ export class FeedReader {
     const { cursor } = request;
     const given = cursor === "oldest" || cursor === "now" ? undefined : parseCursor(cursor);
     if (given && (given.feedId !== feedId || given.positions.length !== partitions.ids.length)) {
-      throw otherFeed();
+      throw foreignCursorError();
     }
-    const places = await Promise.all(
+    const ranges = await Promise.all(
       partitions.ids.map(async (id, index) => {
         const after = given?.positions[index];
         const { head } = await partitions.read(id, {
@@ -65,19 +65,19 @@ export class FeedReader {
         return { position: after ?? (cursor === "now" ? end : head.start), end: end.number };
       }),
     );
-    return new FeedReader(parts, request, places);
+    return new FeedReader(parts, request, ranges);
   }
 
   private constructor(
     parts: ReaderParts,
     request: FollowRequest,
-    places: readonly { readonly position: ChangePosition; readonly end: number }[],
+    ranges: readonly { readonly position: ChangePosition; readonly end: number }[],
   ) {
     this.#parts = parts;
     this.#request = request;
-    this.#positions = places.map(({ position }) => position);
-    this.#ends = places.map(({ end }) => end);
-    for (const index of places.keys()) void this.#watch(index);
+    this.#positions = ranges.map(({ position }) => position);
+    this.#ends = ranges.map(({ end }) => end);
+    for (const index of ranges.keys()) void this.#watch(index);
     request.signal.addEventListener("abort", () => this.#wake?.abort(), { once: true });
   }
 
@@ -111,7 +111,7 @@ export class FeedReader {
     }
     const index = this.#ready.shift();
     if (index === undefined) return [];
-    const { id, after } = this.#place(index);
+    const { id, after } = this.#positionAt(index);
     try {
       const { rows, readableUpTo } = await partitions.read(id, { feedId, after });
       return this.#take(index, rows, readableUpTo);
@@ -125,7 +125,7 @@ export class FeedReader {
   *#take(index: number, rows: readonly ChangeRow[], readableUpTo: number): Iterable<FeedEvent> {
     const { partitions, delivered } = this.#parts;
     const { services, limits } = this.#request;
-    const { id } = this.#place(index);
+    const { id } = this.#positionAt(index);
     for (const row of rows) {
       const event = partitions.open(id, row);
       this.#positions[index] = { number: row.number, mark: row.mark };
@@ -144,10 +144,15 @@ export class FeedReader {
    */
   async #watch(index: number): Promise<void> {
     const { partitions, feedId, scheduler } = this.#parts;
-    const { id, after } = this.#place(index);
+    const { id, after } = this.#positionAt(index);
     while (!this.isOver) {
       try {
-        const page = await partitions.read(id, { feedId, after, waitMs: WAIT_MS, isPeek: true });
+        const page = await partitions.read(id, {
+          feedId,
+          after,
+          waitMs: LONG_POLL_MS,
+          isPeek: true,
+        });
         if (page.readableUpTo > after.number) break;
       } catch (error) {
         if (!isTemporary(error)) break;
@@ -158,7 +163,7 @@ export class FeedReader {
     this.#wake?.abort();
   }
 
-  #place(index: number): { readonly id: number; readonly after: ChangePosition } {
+  #positionAt(index: number): { readonly id: number; readonly after: ChangePosition } {
     const id = this.#parts.partitions.ids[index] as number;
     return { id, after: this.#positions[index] as ChangePosition };
   }

@@ -3,10 +3,10 @@
 import type { KafkaMessage, KafkaSender } from "#connectors/kafka/index";
 import { hasCode } from "#core/errors/index";
 import { type FeedEvent, printEvent } from "./feed-event.ts";
-import { type FeedPartitions, sinkAt, sinkOf, WAIT_MS } from "./feed-partitions.ts";
+import { type FeedPartitions, LONG_POLL_MS, sinkAt, sinkOf } from "./feed-partitions.ts";
 import type { KafkaDestination } from "./settings.ts";
 
-export interface Publication {
+export interface KafkaPublishTask {
   readonly partitions: FeedPartitions;
   readonly producer: KafkaSender;
   readonly feedId: number;
@@ -17,11 +17,14 @@ export interface Publication {
 /**
  * Waits for changes, sends one page, and stores the position. Returns the number of changes sent.
  */
-export async function publishPage(partitionId: number, publication: Publication): Promise<number> {
+export async function publishPage(
+  partitionId: number,
+  publication: KafkaPublishTask,
+): Promise<number> {
   const { partitions, feedId, sinkName } = publication;
   const sink = sinkOf((await partitions.read(partitionId, { feedId })).head, sinkName);
-  const question = { feedId, after: sink.position, waitMs: WAIT_MS };
-  const { rows } = await partitions.read(partitionId, question);
+  const query = { feedId, after: sink.position, waitMs: LONG_POLL_MS };
+  const { rows } = await partitions.read(partitionId, query);
   const last = rows.at(-1);
   if (last === undefined || !partitions.leads(partitionId)) return 0;
   const events = rows.flatMap((row) => partitions.open(partitionId, row) ?? []);
@@ -34,7 +37,7 @@ export async function publishPage(partitionId: number, publication: Publication)
  * Sends events, and halves the batch if Kafka refuses it. A change that is too large for the topic
  * is sent without its contents, so that it does not block the others.
  */
-async function send(events: readonly FeedEvent[], publication: Publication): Promise<void> {
+async function send(events: readonly FeedEvent[], publication: KafkaPublishTask): Promise<void> {
   const { producer, to } = publication;
   try {
     await producer.send(to.cluster, to.topic, events.map(messageOf));

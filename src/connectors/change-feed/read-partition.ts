@@ -9,7 +9,7 @@ import type { ChangeRows } from "#runtime/partition-store/index";
 
 export const READ_INSPECTOR = "change-feed.read";
 
-export interface ReadQuestion {
+export interface FeedReadQuery {
   readonly feedId: number;
   /** The position to read after. Without it, the response has only the head. */
   readonly after?: ChangePosition;
@@ -19,7 +19,7 @@ export interface ReadQuestion {
   readonly isPeek?: boolean;
 }
 
-export interface ReadAnswer {
+export interface FeedReadResponse {
   readonly head: ChangeLogHead | undefined;
   readonly problem: "other-feed" | "expired" | "foreign" | undefined;
   /** Changes up to this number can be read. */
@@ -28,7 +28,7 @@ export interface ReadAnswer {
   readonly rows: readonly Uint8Array[];
 }
 
-export const readAnswerCodec = message<ReadAnswer>({
+export const feedReadResponseCodec = message<FeedReadResponse>({
   head: optional(1, changeHeadCodec),
   problem: optional(2, word("other-feed", "expired", "foreign")),
   readableUpTo: field(3, uint),
@@ -41,12 +41,12 @@ export const readAnswerCodec = message<ReadAnswer>({
  */
 export async function readPartition(
   table: ChangeRows,
-  question: ReadQuestion,
+  query: FeedReadQuery,
   scheduler: Scheduler,
-): Promise<ReadAnswer> {
-  const { after, waitMs = 0, isPeek = false } = question;
+): Promise<FeedReadResponse> {
+  const { after, waitMs = 0, isPeek = false } = query;
   let rows: readonly Uint8Array[] = [];
-  if (after !== undefined && findProblem(table.head, question) === undefined) {
+  if (after !== undefined && findProblem(table.head, query) === undefined) {
     if (waitMs > 0) await whenWritten(table, after.number + 1, { waitMs, scheduler });
     if (table.writtenUpTo > after.number)
       rows = await table.page(after.number, isPeek ? 1 : undefined);
@@ -54,14 +54,14 @@ export async function readPartition(
   // Read the head again, since records may have been applied during the wait.
   const { head, writtenUpTo: readableUpTo } = table;
   const isOtherHistory = rows[0] && decode(changeRowCodec, rows[0]).previousMark !== after?.mark;
-  const problem = findProblem(head, question) ?? (isOtherHistory ? "foreign" : undefined);
+  const problem = findProblem(head, query) ?? (isOtherHistory ? "foreign" : undefined);
   return { head, problem, readableUpTo, rows: isPeek || problem !== undefined ? [] : rows };
 }
 
 function findProblem(
   head: ChangeLogHead | undefined,
-  { feedId, after }: ReadQuestion,
-): ReadAnswer["problem"] {
+  { feedId, after }: FeedReadQuery,
+): FeedReadResponse["problem"] {
   if (head?.settings?.feedId !== feedId) return "other-feed";
   if (after === undefined) return undefined;
   if (after.number < head.start.number) return "expired";

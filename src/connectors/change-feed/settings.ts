@@ -5,7 +5,7 @@ import type { DocumentFormat } from "#platform/documents/versioned-document";
 export const SETTINGS_DOCUMENT = "schema/change-feed";
 
 /** The settings that an operator can choose. */
-export interface FeedChoices {
+export interface FeedUserSettings {
   /** The services to include. Undefined means all services. */
   readonly services?: readonly string[] | undefined;
   readonly retentionMs: number;
@@ -29,7 +29,7 @@ export interface ExportDestination {
   readonly at: string;
 }
 
-export interface FeedSettings extends FeedChoices {
+export interface FeedSettings extends FeedUserSettings {
   /** A random id, which is new each time the feed is turned on. */
   readonly feedId: number;
 }
@@ -53,14 +53,14 @@ export const SETTINGS_FORMAT: DocumentFormat<SettingsDocument> = {
   decode: (contents) => decodeJson<SettingsDocument>(contents),
 };
 
-export const DEFAULT_CHOICES: FeedChoices = {
+export const DEFAULT_FEED_SETTINGS: FeedUserSettings = {
   retentionMs: 3 * 24 * 60 * 60_000,
   bytesMax: 4 * 1024 ** 3,
   isIngressOpen: false,
 };
 
 /** Returns the names under which partitions store the destinations' positions. */
-export function sinkNames({ kafka, export: files }: FeedChoices) {
+export function sinkNames({ kafka, export: files }: FeedUserSettings) {
   return {
     kafka: kafka && `kafka://${kafka.cluster}/${kafka.topic}`,
     export: files?.destination,

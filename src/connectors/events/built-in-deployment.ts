@@ -4,7 +4,7 @@
  */
 import { deploymentIdFromUlid, EVENT_HANDLER, eventServiceOf, sha256 } from "#core/model/index";
 import type { StoredDeployment } from "#runtime/schema/index";
-import type { Destination } from "./event-book.ts";
+import type { EventDestination } from "./event-book.ts";
 
 /** The version of the service protocol that is used in process, without a connection. */
 export const EVENTS_PROTOCOL_VERSION = 6;
@@ -13,7 +13,7 @@ export const EVENTS_PROTOCOL_VERSION = 6;
  * Builds a destination's deployment. Its id is derived from the name, so pending events still find
  * a destination that was deleted and created again.
  */
-export function deploymentOf({ name, retentionMs }: Destination): StoredDeployment {
+export function deploymentOf({ name, retentionMs }: EventDestination): StoredDeployment {
   const service = eventServiceOf(name);
   const options = {
     public: false,

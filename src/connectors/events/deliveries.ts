@@ -10,23 +10,23 @@ import type { KafkaSender } from "#connectors/kafka/index";
 import { hasCode } from "#core/errors/index";
 import { failureOf, RESPONSE_METADATA } from "#core/model/index";
 import type { Transport } from "#runtime/invoker/index";
-import { deliveryTransport, type Outcome } from "./delivery-transport.ts";
+import { type DeliveryOutcome, deliveryTransport } from "./delivery-transport.ts";
 import {
-  type Destination,
-  type EventBook,
+  type EventDestination,
+  type EventsDocument,
   findDestination,
   type KafkaTopic,
   validSecrets,
   type Webhook,
 } from "./event-book.ts";
-import type { OutgoingEvent, Refusal } from "./outgoing-event.ts";
-import { nextDelayMs, type Progress } from "./retry.ts";
+import type { DeliveryFailure, OutgoingEvent } from "./outgoing-event.ts";
+import { nextDelayMs, type RetryProgress } from "./retry.ts";
 import { postWebhook } from "./webhook.ts";
 
 /** The outcome of one delivery attempt, for metrics. */
 export interface AttemptReport {
   readonly destination: string;
-  readonly outcome: Outcome["kind"];
+  readonly outcome: DeliveryOutcome["kind"];
   readonly durationMs: number;
   readonly ageMs: number;
 }
@@ -43,26 +43,26 @@ export interface DeliveryOptions {
 
 export class Deliveries {
   readonly #options: DeliveryOptions;
-  readonly #book: () => EventBook;
+  readonly #document: () => EventsDocument;
   /**
    * One connection pool per destination, so that no destination can use up another's connections.
    */
   readonly #pools = new Map<string, { readonly url: Secret; readonly transport: Transport }>();
 
-  constructor(options: DeliveryOptions, book: () => EventBook) {
+  constructor(options: DeliveryOptions, document: () => EventsDocument) {
     this.#options = options;
-    this.#book = book;
+    this.#document = document;
   }
 
   /** Returns the transport through which the invoker delivers a destination's events. */
   transportTo(name: string): Transport {
     return deliveryTransport((event, progress, signal) =>
-      this.#attempt(findDestination(this.#book(), name), event, { progress, signal }),
+      this.#attempt(findDestination(this.#document(), name), event, { progress, signal }),
     );
   }
 
   /** Closes the connections to addresses that are no longer used; their attempts are retried. */
-  async retain(destinations: readonly Destination[]): Promise<void> {
+  async retain(destinations: readonly EventDestination[]): Promise<void> {
     const unused = [...this.#pools].filter(([name, { url }]) => {
       const receiver = destinations.find((each) => each.name === name)?.receiver;
       return receiver?.type !== "webhook" || receiver.url.reveal() !== url.reveal();
@@ -72,10 +72,10 @@ export class Deliveries {
   }
 
   async #attempt(
-    destination: Destination,
+    destination: EventDestination,
     event: OutgoingEvent,
-    { progress, signal }: { readonly progress: Progress; readonly signal: AbortSignal },
-  ): Promise<Outcome> {
+    { progress, signal }: { readonly progress: RetryProgress; readonly signal: AbortSignal },
+  ): Promise<DeliveryOutcome> {
     const { clock, random, onAttempt } = this.#options;
     const { name, receiver, timeoutMs } = destination;
     const startMs = clock.monotonicMs();
@@ -84,7 +84,7 @@ export class Deliveries {
       : this.#post({ ...receiver, name, timeoutMs }, event, signal));
     const durationMs = clock.monotonicMs() - startMs;
     const ageMs = progress.ageMs + durationMs;
-    let outcome: Outcome = { kind: "delivered" };
+    let outcome: DeliveryOutcome = { kind: "delivered" };
     if (refusal !== undefined) {
       const failure = failureOf(refusal.code, `Not delivered to '${name}': ${refusal.message}`);
       const delayMs = nextDelayMs(refusal, { ...progress, ageMs }, destination, random);
@@ -101,10 +101,10 @@ export class Deliveries {
   }
 
   #post(
-    webhook: Webhook & Pick<Destination, "name" | "timeoutMs">,
+    webhook: Webhook & Pick<EventDestination, "name" | "timeoutMs">,
     event: OutgoingEvent,
     signal: AbortSignal,
-  ): Promise<Refusal | undefined> {
+  ): Promise<DeliveryFailure | undefined> {
     const { clock, connect } = this.#options;
     const { name, timeoutMs } = webhook;
     const url = new URL(webhook.url.reveal());
@@ -119,7 +119,7 @@ export class Deliveries {
   async #produce(
     { cluster, topic }: KafkaTopic,
     { id, key, headers, body }: OutgoingEvent,
-  ): Promise<Refusal | undefined> {
+  ): Promise<DeliveryFailure | undefined> {
     const fields = { ...Object.fromEntries(headers), "stet-event-id": id };
     try {
       await this.#options.kafka.send(cluster, topic, [{ key, value: body, headers: fields }]);

@@ -27,10 +27,10 @@ import {
 import type { OpenRequest, RequestStream, StreamHandlers, Transport } from "#runtime/invoker/index";
 import { EVENTS_PROTOCOL_VERSION } from "./built-in-deployment.ts";
 import { eventOf, type OutgoingEvent } from "./outgoing-event.ts";
-import type { Progress } from "./retry.ts";
+import type { RetryProgress } from "./retry.ts";
 
 /** The result of one delivery attempt. */
-export type Outcome =
+export type DeliveryOutcome =
   | { readonly kind: "delivered" }
   | { readonly kind: "retried"; readonly failure: Failure; readonly delayMs: number }
   | { readonly kind: "dead_letter"; readonly failure: Failure };
@@ -38,9 +38,9 @@ export type Outcome =
 /** Makes one delivery attempt. The signal aborts when the invoker abandons the attempt. */
 export type Deliver = (
   event: OutgoingEvent,
-  progress: Progress,
+  progress: RetryProgress,
   signal: AbortSignal,
-) => Promise<Outcome>;
+) => Promise<DeliveryOutcome>;
 
 const HEAD = new Map([["content-type", invocationContentType(EVENTS_PROTOCOL_VERSION)]]);
 const END = encodeFrame(CONTROL_TYPES.end, new Uint8Array(0));
@@ -135,7 +135,7 @@ function isCancel({ type, body }: Frame): boolean {
   return id.kind === "signal" && id.signal === CANCEL_SIGNAL;
 }
 
-function readStart(body: Uint8Array): Pick<OutgoingEvent, "id" | "key"> & Progress {
+function readStart(body: Uint8Array): Pick<OutgoingEvent, "id" | "key"> & RetryProgress {
   const reader = new ByteReader(body);
   const start = { id: "", key: "", retryCount: 0, ageMs: 0 };
   while (reader.hasMore) {

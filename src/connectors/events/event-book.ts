@@ -52,12 +52,12 @@ export const DEFAULT_SETTINGS: DeliverySettings = {
   retentionMs: 7 * 24 * 3_600_000,
 };
 
-export interface Destination extends DeliverySettings {
+export interface EventDestination extends DeliverySettings {
   readonly name: string;
   readonly receiver: Webhook | KafkaTopic;
 }
 
-export interface StoredRule extends Omit<EventRule, "kind" | "retentionMs"> {
+export interface StoredEventRule extends Omit<EventRule, "kind" | "retentionMs"> {
   /**
    * The controller of gradual releases sends the events for these two triggers. Partitions never
    * see them.
@@ -67,19 +67,22 @@ export interface StoredRule extends Omit<EventRule, "kind" | "retentionMs"> {
 }
 
 /** All destinations and rules. The object is immutable: each change makes a copy. */
-export interface EventBook {
-  readonly destinations: readonly Destination[];
-  readonly rules: readonly StoredRule[];
+export interface EventsDocument {
+  readonly destinations: readonly EventDestination[];
+  readonly rules: readonly StoredEventRule[];
 }
 
-export const EVENT_BOOK_FORMAT = {
-  empty: { destinations: [], rules: [] } as EventBook,
+export const EVENTS_DOCUMENT_FORMAT = {
+  empty: { destinations: [], rules: [] } as EventsDocument,
   bytesMax: 4 * 1024 * 1024,
 };
 
 /** Returns a copy of the document with `change` applied to every webhook secret. */
-export function changeSecrets(book: EventBook, change: (secret: Secret) => Secret): EventBook {
-  const destinations = book.destinations.map((destination): Destination => {
+export function changeSecrets(
+  document: EventsDocument,
+  change: (secret: Secret) => Secret,
+): EventsDocument {
+  const destinations = document.destinations.map((destination): EventDestination => {
     const { receiver } = destination;
     if (receiver.type !== "webhook") return destination;
     const url = change(receiver.url);
@@ -87,46 +90,49 @@ export function changeSecrets(book: EventBook, change: (secret: Secret) => Secre
     const secrets = receiver.secrets.map((each) => ({ ...each, text: change(each.text) }));
     return { ...destination, receiver: { ...receiver, url, headers, secrets } };
   });
-  return { ...book, destinations };
+  return { ...document, destinations };
 }
 
 /** @throws ServerError `DESTINATION_NOT_FOUND` */
-export function findDestination({ destinations }: EventBook, name: string): Destination {
+export function findDestination({ destinations }: EventsDocument, name: string): EventDestination {
   const found = destinations.find((each) => each.name === name);
   if (found !== undefined) return found;
   throw new ServerError("DESTINATION_NOT_FOUND", `There is no destination '${name}'`);
 }
 
 /** @throws ServerError `EVENT_SETTINGS_FULL` */
-export function withDestination(book: EventBook, destination: Destination): EventBook {
-  const destinations = replace(book.destinations, destination);
-  requireRoom(destinations, DESTINATIONS_MAX, "destinations");
-  return { ...book, destinations };
+export function withDestination(
+  document: EventsDocument,
+  destination: EventDestination,
+): EventsDocument {
+  const destinations = replace(document.destinations, destination);
+  requireWithinLimit(destinations, DESTINATIONS_MAX, "destinations");
+  return { ...document, destinations };
 }
 
 /** @throws ServerError `DESTINATION_NOT_FOUND`, `DESTINATION_IN_USE` */
-export function withoutDestination(book: EventBook, name: string): EventBook {
-  const found = findDestination(book, name);
-  const users = book.rules.filter((rule) => rule.destination === name).map((rule) => rule.name);
+export function withoutDestination(document: EventsDocument, name: string): EventsDocument {
+  const found = findDestination(document, name);
+  const users = document.rules.filter((rule) => rule.destination === name).map((rule) => rule.name);
   if (users.length > 0) {
     const text = `These rules send to '${name}': ${users.join(", ")}. Delete them first`;
     throw new ServerError("DESTINATION_IN_USE", text);
   }
-  return { ...book, destinations: book.destinations.filter((each) => each !== found) };
+  return { ...document, destinations: document.destinations.filter((each) => each !== found) };
 }
 
 /** @throws ServerError `DESTINATION_NOT_FOUND`, `EVENT_SETTINGS_FULL` */
-export function withRule(book: EventBook, rule: StoredRule): EventBook {
-  findDestination(book, rule.destination);
-  const rules = replace(book.rules, rule);
-  requireRoom(rules, RULES_MAX, "event rules");
-  return { ...book, rules };
+export function withRule(document: EventsDocument, rule: StoredEventRule): EventsDocument {
+  findDestination(document, rule.destination);
+  const rules = replace(document.rules, rule);
+  requireWithinLimit(rules, RULES_MAX, "event rules");
+  return { ...document, rules };
 }
 
 /** @throws ServerError `EVENT_RULE_NOT_FOUND` */
-export function withoutRule(book: EventBook, name: string): EventBook {
-  const rules = book.rules.filter((rule) => rule.name !== name);
-  if (rules.length < book.rules.length) return { ...book, rules };
+export function withoutRule(document: EventsDocument, name: string): EventsDocument {
+  const rules = document.rules.filter((rule) => rule.name !== name);
+  if (rules.length < document.rules.length) return { ...document, rules };
   throw new ServerError("EVENT_RULE_NOT_FOUND", `There is no event rule '${name}'`);
 }
 
@@ -134,7 +140,7 @@ export function withoutRule(book: EventBook, name: string): EventBook {
  * Returns the secrets with a new one in front. All earlier secrets expire by the end of the
  * overlap.
  */
-export function rotated(
+export function rotateSecrets(
   secrets: readonly SigningSecret[],
   text: Secret,
   { nowMs, overlapMs }: { readonly nowMs: number; readonly overlapMs: number },
@@ -152,14 +158,14 @@ export function rotated(
  */
 export function withNewestWebhooks(restored: Uint8Array, newest: Uint8Array): Uint8Array {
   // Secrets are copied in their stored form, without decryption.
-  const decode = decodeJson<EventBook>;
-  const [book, { destinations: later }] = [decode(restored), decode(newest)];
-  const destinations = book.destinations.map((destination) => {
+  const decode = decodeJson<EventsDocument>;
+  const [document, { destinations: later }] = [decode(restored), decode(newest)];
+  const destinations = document.destinations.map((destination) => {
     const receiver = later.find(({ name }) => name === destination.name)?.receiver;
     const isWebhook = destination.receiver.type === "webhook" && receiver?.type === "webhook";
     return isWebhook ? { ...destination, receiver } : destination;
   });
-  return encodeJson({ ...book, destinations });
+  return encodeJson({ ...document, destinations });
 }
 
 /** Returns the signing secrets that have not expired. */
@@ -168,9 +174,9 @@ export function validSecrets({ secrets }: Webhook, nowMs: number): readonly Sign
 }
 
 /** Returns the rules in the form that partitions apply. */
-export function partitionRulesOf(book: EventBook): readonly EventRule[] {
-  return book.rules.map(({ onPromoted, onRolledBack, ...rule }) => {
-    const { retentionMs } = findDestination(book, rule.destination);
+export function partitionRulesOf(document: EventsDocument): readonly EventRule[] {
+  return document.rules.map(({ onPromoted, onRolledBack, ...rule }) => {
+    const { retentionMs } = findDestination(document, rule.destination);
     return { ...rule, kind: "event", retentionMs };
   });
 }
@@ -180,7 +186,7 @@ function replace<T extends { readonly name: string }>(items: readonly T[], item:
   return [...others, item].sort((left, right) => (left.name < right.name ? -1 : 1));
 }
 
-function requireRoom(items: readonly unknown[], max: number, what: string): void {
+function requireWithinLimit(items: readonly unknown[], max: number, what: string): void {
   if (items.length <= max) return;
   throw new ServerError("EVENT_SETTINGS_FULL", `A cluster can have ${max} ${what}`);
 }

@@ -20,14 +20,14 @@ import {
   changeSecrets,
   DEFAULT_SETTINGS,
   type DeliverySettings,
-  type Destination,
-  EVENT_BOOK_FORMAT,
-  type EventBook,
+  EVENTS_DOCUMENT_FORMAT,
+  type EventDestination,
+  type EventsDocument,
   findDestination,
   type KafkaTopic,
   partitionRulesOf,
-  rotated,
-  type StoredRule,
+  rotateSecrets,
+  type StoredEventRule,
   type Webhook,
   withDestination,
   withoutDestination,
@@ -62,7 +62,7 @@ export interface DestinationChange {
 }
 
 export interface ChangedDestination {
-  readonly destination: Destination;
+  readonly destination: EventDestination;
   readonly isNew: boolean;
   /** The secret, if this change generated one. It is never shown again. */
   readonly generatedSecret: string | undefined;
@@ -70,27 +70,27 @@ export interface ChangedDestination {
 
 export class EventService {
   readonly #options: EventServiceOptions;
-  readonly #document: VersionedDocument<EventBook>;
+  readonly #document: VersionedDocument<EventsDocument>;
   readonly #deliveries: Deliveries;
-  #book = EVENT_BOOK_FORMAT.empty;
-  #byService: ReadonlyMap<string, Destination> = new Map();
+  #current = EVENTS_DOCUMENT_FORMAT.empty;
+  #byService: ReadonlyMap<string, EventDestination> = new Map();
 
   constructor(options: EventServiceOptions) {
     this.#options = options;
-    this.#deliveries = new Deliveries(options, () => this.#book);
+    this.#deliveries = new Deliveries(options, () => this.#current);
     const codec = options.secrets.codecFor(options.documentName, changeSecrets);
     options.secrets.onRenew(() => this.#document.renew());
-    this.#document = new VersionedDocument<EventBook>({
+    this.#document = new VersionedDocument<EventsDocument>({
       store: options.documents,
       logger: options.logger,
       format: {
-        ...EVENT_BOOK_FORMAT,
+        ...EVENTS_DOCUMENT_FORMAT,
         name: options.documentName,
-        encode: (book) => encodeJson(codec.write(book)),
+        encode: (document) => encodeJson(codec.write(document)),
         decode: (contents) => codec.read(decodeJson(contents)),
         settle: codec.settle,
       },
-      onChange: (book) => this.#install(book),
+      onChange: (document) => this.#install(document),
     });
   }
 
@@ -105,13 +105,13 @@ export class EventService {
   }
 
   /** Reads the latest version of the document. */
-  async read(): Promise<EventBook> {
+  async read(): Promise<EventsDocument> {
     await this.#document.refresh();
-    return this.#book;
+    return this.#current;
   }
 
   /** @throws ServerError `DESTINATION_NOT_FOUND` */
-  async destination(name: string): Promise<Destination> {
+  async destination(name: string): Promise<EventDestination> {
     return findDestination(await this.read(), name);
   }
 
@@ -148,14 +148,14 @@ export class EventService {
       throw new ServerError("KAFKA_CLUSTER_NOT_FOUND", text);
     }
     const secret = change.secret ?? generateSecret(random);
-    return await this.#document.change((book) => {
-      const old = book.destinations.find((each) => each.name === name);
+    return await this.#document.change((document) => {
+      const old = document.destinations.find((each) => each.name === name);
       const receiver = this.#receiverOf(old?.receiver, change, secret);
       const destination = { ...DEFAULT_SETTINGS, ...old, ...change.settings, name, receiver };
       const isNewWebhook = receiver.type === "webhook" && old?.receiver.type !== "webhook";
       const generatedSecret = isNewWebhook && change.secret === undefined ? secret : undefined;
       const result = { destination, isNew: old === undefined, generatedSecret };
-      return { content: withDestination(book, destination), result };
+      return { content: withDestination(document, destination), result };
     });
   }
 
@@ -169,47 +169,47 @@ export class EventService {
   ): Promise<ChangedDestination> {
     const { clock, random } = this.#options;
     const text = secret ?? generateSecret(random);
-    return this.#document.change((book) => {
-      const old = findDestination(book, name);
+    return this.#document.change((document) => {
+      const old = findDestination(document, name);
       if (old.receiver.type !== "webhook") throw invalid(`'${name}' is no webhook`);
       const times = { nowMs: Math.floor(clock.nowMs()), overlapMs };
-      const secrets = rotated(old.receiver.secrets, new Secret(text), times);
+      const secrets = rotateSecrets(old.receiver.secrets, new Secret(text), times);
       const destination = { ...old, receiver: { ...old.receiver, secrets } };
       const generatedSecret = secret === undefined ? text : undefined;
       const result = { destination, isNew: false, generatedSecret };
-      return { content: withDestination(book, destination), result };
+      return { content: withDestination(document, destination), result };
     });
   }
 
   deleteDestination(name: string): Promise<void> {
-    return this.#change((book) => withoutDestination(book, name));
+    return this.#change((document) => withoutDestination(document, name));
   }
 
   /** Stores a rule. Resolves once the rule applies to every invocation that ends afterwards. */
-  async setRule(rule: StoredRule): Promise<void> {
+  async setRule(rule: StoredEventRule): Promise<void> {
     const isRecent = rule.onPaused || rule.onPromoted || rule.onRolledBack;
     if (isRecent && !allows(this.#options.format(), "releases")) {
       const text = 'Rules can name pauses and releases after "stet cluster finish-upgrade"';
       throw new ServerError("UPGRADE_UNFINISHED", text);
     }
-    await this.#change((book) => withRule(book, rule));
+    await this.#change((document) => withRule(document, rule));
     await this.#options.whenRulesApply();
   }
 
   async deleteRule(name: string): Promise<void> {
-    await this.#change((book) => withoutRule(book, name));
+    await this.#change((document) => withoutRule(document, name));
     await this.#options.whenRulesApply();
   }
 
-  #change(change: (book: EventBook) => EventBook): Promise<void> {
-    return this.#document.change((book) => ({ content: change(book), result: undefined }));
+  #change(change: (document: EventsDocument) => EventsDocument): Promise<void> {
+    return this.#document.change((document) => ({ content: change(document), result: undefined }));
   }
 
   #receiverOf(
-    old: Destination["receiver"] | undefined,
+    old: EventDestination["receiver"] | undefined,
     change: DestinationChange,
     secret: string,
-  ): Destination["receiver"] {
+  ): EventDestination["receiver"] {
     const topic = change.kafka ?? (old?.type === "kafka" && !change.url ? old : undefined);
     if (topic !== undefined) {
       if ((change.url ?? change.headers ?? change.secret) === undefined) {
@@ -231,13 +231,15 @@ export class EventService {
     return { type: "webhook", url, headers: headers ?? webhook?.headers ?? [], secrets };
   }
 
-  #install(book: EventBook): void {
-    this.#book = book;
-    this.#byService = new Map(book.destinations.map((each) => [eventServiceOf(each.name), each]));
-    this.#deliveries.retain(book.destinations).catch((error: unknown) => {
+  #install(document: EventsDocument): void {
+    this.#current = document;
+    this.#byService = new Map(
+      document.destinations.map((each) => [eventServiceOf(each.name), each]),
+    );
+    this.#deliveries.retain(document.destinations).catch((error: unknown) => {
       this.#options.logger.warn("Connections to former webhooks stay open", { error });
     });
-    this.#options.onChange(book.destinations.map(deploymentOf), partitionRulesOf(book));
+    this.#options.onChange(document.destinations.map(deploymentOf), partitionRulesOf(document));
   }
 }
 

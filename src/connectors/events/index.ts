@@ -1,5 +1,5 @@
 /** Outgoing events: destinations and rules, and the delivery of webhooks and Kafka messages. */
-export type { DeliverySettings, Destination, StoredRule } from "./event-book.ts";
+export type { DeliverySettings, EventDestination, StoredEventRule } from "./event-book.ts";
 export { validSecrets, withNewestWebhooks } from "./event-book.ts";
 export type { ChangedDestination } from "./event-service.ts";
 export { EventService } from "./event-service.ts";

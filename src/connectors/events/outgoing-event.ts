@@ -19,7 +19,7 @@ export interface OutgoingEvent {
 }
 
 /** The reason why an attempt failed to deliver an event. */
-export interface Refusal {
+export interface DeliveryFailure {
   /** An HTTP status. */
   readonly code: number;
   /** Every role can read this message, so it never quotes the receiver. */
@@ -82,7 +82,7 @@ export function eventOf(
 function describeEnd(notice: EndNotice, result: Uint8Array, message: string | undefined): string {
   const { rule, invocationId, service, handler, key, scope, failure } = notice;
   const outcome = notice.isPaused ? "paused" : failure === undefined ? "completed" : "failed";
-  const facts = JSON.stringify({
+  const json = JSON.stringify({
     type: `invocation.${outcome}`,
     timestamp: new Date(notice.endedAtMs).toISOString(),
     data: {
@@ -96,8 +96,8 @@ function describeEnd(notice: EndNotice, result: Uint8Array, message: string | un
       result_omitted: notice.omitsResult || undefined,
     },
   });
-  if (outcome !== "completed" || notice.omitsResult) return facts;
-  return `${facts.slice(0, -2)},${resultMember(result)}}}`;
+  if (outcome !== "completed" || notice.omitsResult) return json;
+  return `${json.slice(0, -2)},${resultMember(result)}}}`;
 }
 
 /**

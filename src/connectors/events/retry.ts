@@ -3,7 +3,7 @@
 import { backoffMs, withJitter } from "#async/backoff";
 import type { Random } from "#base/random";
 import type { DeliverySettings } from "./event-book.ts";
-import type { Refusal } from "./outgoing-event.ts";
+import type { DeliveryFailure } from "./outgoing-event.ts";
 
 /**
  * Every event gets at least this many attempts, even if its retry period ran out while it was
@@ -13,7 +13,7 @@ const ATTEMPTS_MIN = 3;
 const JITTER_PERCENT_MAX = 20;
 
 /** The retry count and the age of an event. */
-export interface Progress {
+export interface RetryProgress {
   /** Number of failed attempts before this one. A new leader of the partition counts from 0. */
   readonly retryCount: number;
   /** Time since the event was sent. */
@@ -22,8 +22,8 @@ export interface Progress {
 
 /** Returns the delay before the next attempt, or undefined if the event becomes a dead letter. */
 export function nextDelayMs(
-  { isFinal, retryAfterMs = 0 }: Refusal,
-  { retryCount, ageMs }: Progress,
+  { isFinal, retryAfterMs = 0 }: DeliveryFailure,
+  { retryCount, ageMs }: RetryProgress,
   { retryInitialMs, retryMaxMs, retryForMs }: DeliverySettings,
   random: Random,
 ): number | undefined {

@@ -5,7 +5,7 @@ import type { Random } from "#base/random";
 import { SECRET_MASK } from "#base/secret";
 import type { Header } from "#core/model/index";
 import { parseRetryAfter, type Transport } from "#runtime/invoker/index";
-import type { OutgoingEvent, Refusal } from "./outgoing-event.ts";
+import type { DeliveryFailure, OutgoingEvent } from "./outgoing-event.ts";
 
 const SECRET_PREFIX = "whsec_";
 const SECRET_BYTES = { min: 24, generated: 32, max: 64 };
@@ -72,9 +72,9 @@ export function postWebhook(
   event: OutgoingEvent,
   attempt: WebhookAttempt,
   { clock, scheduler }: { readonly clock: Clock; readonly scheduler: Scheduler },
-): Promise<Refusal | undefined> {
+): Promise<DeliveryFailure | undefined> {
   const { transport, url, timeoutMs, signal } = attempt;
-  const { promise, resolve } = Promise.withResolvers<Refusal | undefined>();
+  const { promise, resolve } = Promise.withResolvers<DeliveryFailure | undefined>();
   let head: { readonly status: number; readonly retryAfterMs: number | undefined } | undefined;
   let answer = Buffer.alloc(0);
   const finish = (problem = ""): void => {
@@ -114,7 +114,7 @@ export function postWebhook(
 function refusalOf(
   { status, retryAfterMs }: { readonly status: number; readonly retryAfterMs: number | undefined },
   readAnswer: () => string,
-): Refusal | undefined {
+): DeliveryFailure | undefined {
   if (status >= 200 && status < 300) return undefined;
   const isRedirect = status >= 300 && status < 400;
   const hint = isRedirect ? ": redirects are not followed; set the final URL" : "";

@@ -10,7 +10,7 @@ import {
 import { ServerError } from "#core/errors/index";
 import { SecretEncryptor } from "#platform/documents/secret-keeper";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
-import { checkProperties, type Properties, textOf, unmaskSecrets } from "./properties.ts";
+import { checkProperties, type KafkaProperties, textOf, unmaskSecrets } from "./properties.ts";
 
 const DOCUMENT_NAME = "schema/kafka-clusters";
 const DOCUMENT_BYTES_MAX = 1024 * 1024;
@@ -18,24 +18,24 @@ const DOCUMENT_BYTES_MAX = 1024 * 1024;
 export interface KafkaCluster {
   readonly name: string;
   /** The properties, with secrets in plain text. */
-  readonly properties: Properties;
+  readonly properties: KafkaProperties;
   readonly createdAtMs: number;
   /** True if the cluster comes from this node's configuration, so that the API cannot change it. */
   readonly isConfigured?: true;
 }
 
 /** A Kafka cluster with its secrets wrapped, as the node stores and lists it. */
-export interface GuardedCluster extends Omit<KafkaCluster, "properties"> {
+export interface GuardedKafkaCluster extends Omit<KafkaCluster, "properties"> {
   readonly properties: GuardedOptions;
 }
 
 interface Content {
-  readonly clusters: readonly GuardedCluster[];
+  readonly clusters: readonly GuardedKafkaCluster[];
 }
 
 export interface KafkaClustersOptions {
   readonly documents: DocumentStore;
-  readonly configured: readonly Pick<GuardedCluster, "name" | "properties">[];
+  readonly configured: readonly Pick<GuardedKafkaCluster, "name" | "properties">[];
   /** If this is omitted, secrets are stored unencrypted. */
   readonly secrets?: SecretEncryptor;
   readonly clock: Clock;
@@ -45,9 +45,9 @@ export interface KafkaClustersOptions {
 /** The registry of named Kafka clusters, from the node's configuration and from the admin API. */
 export class KafkaClusters {
   readonly #options: KafkaClustersOptions;
-  readonly #configured: readonly GuardedCluster[];
+  readonly #configured: readonly GuardedKafkaCluster[];
   readonly #document: VersionedDocument<Content>;
-  #stored: readonly GuardedCluster[] = [];
+  #stored: readonly GuardedKafkaCluster[] = [];
 
   private constructor(options: KafkaClustersOptions) {
     this.#options = options;
@@ -94,7 +94,7 @@ export class KafkaClusters {
     await this.#document.refresh().catch(() => undefined);
   }
 
-  list(): readonly GuardedCluster[] {
+  list(): readonly GuardedKafkaCluster[] {
     const names = new Set([...this.#configured, ...this.#stored].map(({ name }) => name));
     return [...names].sort().flatMap((name) => this.#find(name) ?? []);
   }
@@ -106,7 +106,7 @@ export class KafkaClusters {
   }
 
   /** A registered cluster hides a configured one of the same name. */
-  #find(name: string): GuardedCluster | undefined {
+  #find(name: string): GuardedKafkaCluster | undefined {
     return [...this.#stored, ...this.#configured].find((each) => each.name === name);
   }
 
@@ -119,7 +119,7 @@ export class KafkaClusters {
   }
 
   /** @throws ServerError `KAFKA_CLUSTER_CONFLICT`, `KAFKA_PROPERTIES_INVALID` */
-  create(name: string, properties: Properties): Promise<KafkaCluster> {
+  create(name: string, properties: KafkaProperties): Promise<KafkaCluster> {
     const createdAtMs = this.#options.clock.nowMs();
     return this.#change(name, (present) => {
       if (present === undefined)
@@ -135,7 +135,7 @@ export class KafkaClusters {
    * @throws ServerError `KAFKA_CLUSTER_NOT_FOUND`, `KAFKA_CLUSTER_CONFLICT`,
    *   `KAFKA_PROPERTIES_INVALID`
    */
-  update(name: string, properties: Properties): Promise<KafkaCluster> {
+  update(name: string, properties: KafkaProperties): Promise<KafkaCluster> {
     return this.#change(name, (present) => {
       if (present === undefined) throw notRegistered(`'${name}'`);
       return { ...present, properties: this.#keep(name, properties, present.properties) };
@@ -156,7 +156,7 @@ export class KafkaClusters {
 
   #change(
     name: string,
-    change: (present: GuardedCluster | undefined) => GuardedCluster | undefined,
+    change: (present: GuardedKafkaCluster | undefined) => GuardedKafkaCluster | undefined,
   ): Promise<void> {
     return this.#document.change((content) => {
       const present = content.clusters.find((each) => each.name === name);
@@ -173,7 +173,7 @@ export class KafkaClusters {
   }
 
   /** Validates new properties, and returns the form to store. */
-  #keep(name: string, given: Properties, stored: GuardedOptions = {}): GuardedOptions {
+  #keep(name: string, given: KafkaProperties, stored: GuardedOptions = {}): GuardedOptions {
     if (textOf(given, "bootstrap.servers") === undefined) {
       throw new ServerError(
         "KAFKA_PROPERTIES_INVALID",

@@ -5,7 +5,7 @@ import { SECRET_MASK } from "#base/secret";
 import { mapSecrets } from "#base/secret-options";
 import { ServerError } from "#core/errors/index";
 
-export type Properties = Readonly<Record<string, string>>;
+export type KafkaProperties = Readonly<Record<string, string>>;
 
 const PROPERTIES_BYTES_MAX = 256 * 1024;
 
@@ -81,7 +81,7 @@ const REASONS: readonly (readonly [names: RegExp, reason: string])[] = [
   [/^(schema\.registry|basic\.auth)\.|serializer$/, "handlers get the bytes of each record"],
 ];
 
-export function textOf(properties: Properties, name: Name): string | undefined {
+export function textOf(properties: KafkaProperties, name: Name): string | undefined {
   const other = OTHER_NAMES[name];
   return properties[name] ?? (other === undefined ? undefined : properties[other]);
 }
@@ -92,7 +92,7 @@ export function textOf(properties: Properties, name: Name): string | undefined {
  * @throws ServerError `KAFKA_PROPERTIES_INVALID`
  */
 export function choiceOf<Key extends keyof typeof CHOICES>(
-  properties: Properties,
+  properties: KafkaProperties,
   name: Key,
 ): (typeof CHOICES)[Key][number] {
   const choices: readonly (typeof CHOICES)[Key][number][] = CHOICES[name];
@@ -105,7 +105,7 @@ export function choiceOf<Key extends keyof typeof CHOICES>(
 }
 
 /** @throws ServerError `KAFKA_PROPERTIES_INVALID` */
-export function numberOf(properties: Properties, name: keyof typeof NUMBERS): number {
+export function numberOf(properties: KafkaProperties, name: keyof typeof NUMBERS): number {
   const [usual, min, max] = NUMBERS[name];
   const given = textOf(properties, name);
   const number = Number(given ?? usual);
@@ -116,7 +116,7 @@ export function numberOf(properties: Properties, name: keyof typeof NUMBERS): nu
 /**
  * Returns the value of a `name=value` pair in `sasl.oauthbearer.config`. The last occurrence wins.
  */
-export function oauthSettingOf(properties: Properties, name: string): string | undefined {
+export function oauthSettingOf(properties: KafkaProperties, name: string): string | undefined {
   const pairs = (properties["sasl.oauthbearer.config"] ?? "").matchAll(/(\w+)\s*=\s*([^\s,]+)/g);
   return [...pairs].findLast((pair) => pair[1] === name)?.[2];
 }
@@ -126,7 +126,7 @@ export function oauthSettingOf(properties: Properties, name: string): string | u
  *
  * @throws ServerError `KAFKA_PROPERTIES_INVALID`
  */
-export function bootstrapOf(properties: Properties): { host: string; port: number }[] {
+export function bootstrapOf(properties: KafkaProperties): { host: string; port: number }[] {
   const listed = (textOf(properties, "bootstrap.servers") ?? "").split(/[\s,]+/).filter(Boolean);
   if (listed.length === 0) throw invalidProperty("bootstrap.servers", "names no broker");
   return listed.map((text) => {
@@ -143,7 +143,7 @@ export function bootstrapOf(properties: Properties): { host: string; port: numbe
 }
 
 /** Refuses values that no client could use. @throws ServerError `KAFKA_PROPERTIES_INVALID` */
-export function checkProperties(properties: Properties): void {
+export function checkProperties(properties: KafkaProperties): void {
   if (JSON.stringify(properties).length > PROPERTIES_BYTES_MAX) {
     const text = `The properties are larger than the limit of ${PROPERTIES_BYTES_MAX} bytes`;
     throw new ServerError("KAFKA_PROPERTIES_INVALID", text);
@@ -154,14 +154,14 @@ export function checkProperties(properties: Properties): void {
 }
 
 /** Merges two sets of properties. If both have a property, under any of its names, `upper` wins. */
-export function overlay(lower: Properties, upper: Properties): Properties {
+export function mergeProperties(lower: KafkaProperties, upper: KafkaProperties): KafkaProperties {
   const hidden = Object.entries(OTHER_NAMES).filter(([, other]) => other in upper);
   const kept = Object.entries(lower).filter(([name]) => !hidden.some(([own]) => own === name));
   return { ...Object.fromEntries(kept), ...upper };
 }
 
 /** Returns a warning for each property that has no effect. */
-export function findIneffective(properties: Properties): string[] {
+export function findIneffectiveProperties(properties: KafkaProperties): string[] {
   const protocol = (properties["security.protocol"] ?? "plaintext").toLowerCase();
   return Object.keys(properties).flatMap((name) => {
     if (!KNOWN.has(name)) {
@@ -179,7 +179,7 @@ export function findIneffective(properties: Properties): string[] {
  *
  * @throws ServerError `KAFKA_PROPERTIES_INVALID` if a masked property has no stored value
  */
-export function unmaskSecrets(edited: Properties, stored: Properties): Properties {
+export function unmaskSecrets(edited: KafkaProperties, stored: KafkaProperties): KafkaProperties {
   return mapSecrets(edited, (value, name) => {
     if (value !== SECRET_MASK) return value;
     const secret = stored[name];

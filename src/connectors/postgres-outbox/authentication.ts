@@ -30,12 +30,12 @@ export function readMethods(requireAuth = ""): readonly string[] {
  */
 export function strictClient(rules: AuthenticationRules, usesTls: boolean): typeof pg.Client {
   const refusalOf = (method: string, isBound = false): Error | undefined => {
-    const asked = method === "none" ? "asks for no password" : `asks for the method ${method}`;
+    const demand = method === "none" ? "asks for no password" : `asks for the method ${method}`;
     if (!rules.methods.includes(method)) {
-      return new Error(`the server ${asked}, which require_auth does not allow`);
+      return new Error(`the server ${demand}, which require_auth does not allow`);
     }
     if (isBound || !rules.needsBinding) return undefined;
-    const what = usesTls ? `the server ${asked} without binding` : "the connection has no TLS";
+    const what = usesTls ? `the server ${demand} without binding` : "the connection has no TLS";
     return new Error(`channel_binding=require needs SCRAM over TLS, but ${what}`);
   };
   class StrictClient extends pg.Client {

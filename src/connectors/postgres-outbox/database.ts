@@ -29,7 +29,7 @@ const USES_TLS: Readonly<Record<OutboxSettings["sslMode"], readonly boolean[]>> 
 };
 
 /** The node's rules and trust anchors for outbound connections. */
-export interface Network {
+export interface OutboxNetwork {
   /**
    * Checks a host against the node's address rules, and returns the DNS lookup to use for it.
    *
@@ -51,7 +51,7 @@ export class Database {
   #hasReachedServer = false;
   #ended: Promise<unknown> | undefined;
 
-  constructor(settings: OutboxSettings, { host, port }: Server, network: Network) {
+  constructor(settings: OutboxSettings, { host, port }: Server, network: OutboxNetwork) {
     const { user, database, options, sslMode } = settings;
     const guard = network.guard(host);
     if (sslMode !== "disable") network.trustSystem();

@@ -3,10 +3,10 @@ import type { SourceKind } from "#connectors/subscriptions/source";
 import { ServerError } from "#core/errors/index";
 import { allows } from "#core/records/formats";
 import { reasonOf } from "./database.ts";
-import { type OutboxOptions, OutboxReader, STREAM } from "./outbox-reader.ts";
+import { OUTBOX_STREAM, type OutboxOptions, OutboxReader } from "./outbox-reader.ts";
 import { type OutboxSettings, readSettings } from "./outbox-settings.ts";
 import { OutboxTable } from "./outbox-table.ts";
-import { LATER_OPTIONS } from "./parameters.ts";
+import { FORMAT_GATED_OPTIONS } from "./parameters.ts";
 import { findPrimary } from "./primary.ts";
 
 /** Creates the source kind for outboxes: PostgreSQL tables whose rows become calls. */
@@ -33,7 +33,7 @@ export function outboxKind(options: OutboxOptions): SourceKind {
       if ((sslMode === "allow" || sslMode === "prefer") && !allows(format, "outbox-fallbacks")) {
         throw tooEarly("The modes allow and prefer of sslmode");
       }
-      const later = LATER_OPTIONS.filter((name) => name in settings.options);
+      const later = FORMAT_GATED_OPTIONS.filter((name) => name in settings.options);
       if (later.length > 0 && !allows(format, "outbox-parameters")) {
         throw tooEarly(`Options such as ${later.join(" and ")}`);
       }
@@ -50,7 +50,9 @@ export function outboxKind(options: OutboxOptions): SourceKind {
     },
     start: (subscription, intake) => new OutboxReader(readSettings(subscription), intake, options),
     async measure(subscription) {
-      return [{ stream: STREAM, offset: undefined, ...(await count(readSettings(subscription))) }];
+      return [
+        { stream: OUTBOX_STREAM, offset: undefined, ...(await count(readSettings(subscription))) },
+      ];
     },
   };
 }

@@ -1,20 +1,20 @@
 import { sleep } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
 import type {
-  Intake,
-  Poison,
+  PoisonRecord,
   RunningSource,
+  SourceContext,
   StreamRecord,
   StreamStatus,
 } from "#connectors/subscriptions/source";
-import { type Network, reasonOf } from "./database.ts";
+import { type OutboxNetwork, reasonOf } from "./database.ts";
 import { type OutboxRow, recordOfRow } from "./outbox-row.ts";
 import type { OutboxSettings } from "./outbox-settings.ts";
-import { type Look, OutboxTable } from "./outbox-table.ts";
+import { type OutboxPoll, OutboxTable } from "./outbox-table.ts";
 import { findPrimary, type Primary } from "./primary.ts";
 
 /** The name of an outbox's only stream. */
-export const STREAM = "outbox";
+export const OUTBOX_STREAM = "outbox";
 const RETRY_MS = 1_000;
 /**
  * Minimum interval between row counts. With `COUNT_REST_FACTOR`, counting takes at most a twentieth
@@ -31,10 +31,10 @@ const FIND_PRIMARY_EVERY = { polls: 100, msMax: 10_000 };
  * While an old transaction is open, each poll reads all rows that were deleted since it began. Once
  * a poll reads `pagesMin` pages, the reader waits in proportion to the pages.
  */
-const SLOW_LOOKS = { pagesMin: 1_000, msPerPage: 0.5, msMax: 10_000 };
+const SLOW_POLLS = { pagesMin: 1_000, msPerPage: 0.5, msMax: 10_000 };
 
 export interface OutboxOptions {
-  readonly network: Network;
+  readonly network: OutboxNetwork;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly rowBytesMax: number;
@@ -47,32 +47,32 @@ export interface OutboxOptions {
  */
 export class OutboxReader implements RunningSource {
   readonly #settings: OutboxSettings;
-  readonly #intake: Intake;
+  readonly #intake: SourceContext;
   readonly #options: OutboxOptions;
   readonly #ended: Promise<unknown>;
   /** Undefined until the database responds, and after each failure. */
   #primary: Primary | undefined;
   #table: OutboxTable | undefined;
   /** A former primary: new connections lead to a different server. */
-  #left: Primary | undefined;
+  #formerPrimary: Primary | undefined;
   /** The reason why new connections find no primary, although the open connection still works. */
-  #doubt: string | undefined;
+  #noPrimaryReason: string | undefined;
   /** The reason why row-level security may hide rows of the table. */
-  #hiding: string | undefined;
+  #hiddenRowsReason: string | undefined;
   /** The delay between polls while they are expensive, and otherwise 0. */
   #slowMs = 0;
   /** The last offset that was deleted. */
   #removedOffset = 0;
   /** The first offset that could not be read in the last batch. */
   #unreadableOffset: number | undefined;
-  #status: StreamStatus = { stream: STREAM, offset: undefined, lag: undefined };
+  #status: StreamStatus = { stream: OUTBOX_STREAM, offset: undefined, lag: undefined };
   /**
    * The highest offset that any partition may have seen. Undefined until the partitions were
    * queried.
    */
   #highestOffset: number | undefined;
 
-  constructor(settings: OutboxSettings, intake: Intake, options: OutboxOptions) {
+  constructor(settings: OutboxSettings, intake: SourceContext, options: OutboxOptions) {
     this.#settings = settings;
     this.#intake = intake;
     this.#options = options;
@@ -80,7 +80,7 @@ export class OutboxReader implements RunningSource {
   }
 
   streams(): readonly StreamStatus[] {
-    const lag = this.#hiding === undefined ? this.#status.lag : undefined;
+    const lag = this.#hiddenRowsReason === undefined ? this.#status.lag : undefined;
     const isSlowed = this.#slowMs > this.#settings.pollMs;
     return [{ ...this.#status, lag, ...(isSlowed && { slowedBy: explainSlowness(this.#slowMs) }) }];
   }
@@ -96,10 +96,10 @@ export class OutboxReader implements RunningSource {
       try {
         this.#table ??= await this.#open();
         restMs = await this.#handOverNext(this.#table);
-        const problem = this.#hiding ?? this.#doubt;
-        intake.trouble("", problem && `PostgreSQL: ${problem}`);
+        const problem = this.#hiddenRowsReason ?? this.#noPrimaryReason;
+        intake.reportProblem("", problem && `PostgreSQL: ${problem}`);
       } catch (error) {
-        intake.trouble("", `PostgreSQL: ${reasonOf(error)}`);
+        intake.reportProblem("", `PostgreSQL: ${reasonOf(error)}`);
         await this.#disconnect();
       }
       if (restMs > 0) await sleep(this.#options.scheduler, restMs, intake.signal);
@@ -111,7 +111,7 @@ export class OutboxReader implements RunningSource {
     const { signal } = this.#intake;
     this.#primary = await findPrimary(this.#settings, this.#options.network, signal);
     signal.throwIfAborted();
-    this.#doubt = undefined;
+    this.#noPrimaryReason = undefined;
     return OutboxTable.open(this.#primary, this.#settings);
   }
 
@@ -138,32 +138,33 @@ export class OutboxReader implements RunningSource {
       const known = this.#primary;
       if (known === undefined) continue;
       const found = await findPrimary(this.#settings, network, signal).catch(reasonOf);
-      this.#doubt = typeof found === "string" ? found : undefined;
+      this.#noPrimaryReason = typeof found === "string" ? found : undefined;
       if (typeof found === "string") continue;
       await found.database.close();
-      if (found.id !== known.id) this.#left = known;
+      if (found.id !== known.id) this.#formerPrimary = known;
     }
   }
 
   /** Polls the table, and adjusts the delay between polls to the cost of this one. */
-  async #look(table: OutboxTable): Promise<Look> {
-    const { pagesMin, msPerPage, msMax } = SLOW_LOOKS;
-    let look = await table.look();
+  async #poll(table: OutboxTable): Promise<OutboxPoll> {
+    const { pagesMin, msPerPage, msMax } = SLOW_POLLS;
+    let poll = await table.poll();
     // The first poll after a batch reads the deleted rows once more and marks them as dead if
     // possible, so measure again before slowing down.
-    if (look.pages >= pagesMin && this.#slowMs === 0) look = await table.look();
-    this.#slowMs = look.pages < pagesMin ? 0 : Math.min(look.pages * msPerPage, msMax);
-    return look;
+    if (poll.pages >= pagesMin && this.#slowMs === 0) poll = await table.poll();
+    this.#slowMs = poll.pages < pagesMin ? 0 : Math.min(poll.pages * msPerPage, msMax);
+    return poll;
   }
 
   /** Delivers and deletes the next batch of rows. Resolves with the delay before the next poll. */
   async #handOverNext(table: OutboxTable): Promise<number> {
-    const { isPrimary, hasRowSecurity, hasRows } = await this.#look(table);
+    const { isPrimary, hasRowSecurity, hasRows } = await this.#poll(table);
     const idleMs = Math.max(this.#settings.pollMs, this.#slowMs);
-    if (!isPrimary || this.#left === this.#primary) throw new Error("the primary has changed");
-    this.#hiding = hasRowSecurity ? await table.findHiding(this.#settings) : undefined;
+    if (!isPrimary || this.#formerPrimary === this.#primary)
+      throw new Error("the primary has changed");
+    this.#hiddenRowsReason = hasRowSecurity ? await table.findHiding(this.#settings) : undefined;
     if (!hasRows) return idleMs;
-    this.#highestOffset ??= (await this.#intake.standing(STREAM)).highestOffset ?? 0;
+    this.#highestOffset ??= (await this.#intake.standing(OUTBOX_STREAM)).highestOffset ?? 0;
     await table.claim(this.#highestOffset);
     const { rows, unreadable, isFull } = await table.read(this.#options.rowBytesMax);
     await this.#refuse(table, unreadable);
@@ -176,7 +177,9 @@ export class OutboxReader implements RunningSource {
     await this.#handOver(table, rows);
     await table.remove(rows.map(({ offset }) => Number(offset)));
     if (rows.length > 0 && lastOffset === this.#removedOffset) {
-      throw new Error(this.#hiding ?? "rows stay in the table after DELETE. Check its triggers");
+      throw new Error(
+        this.#hiddenRowsReason ?? "rows stay in the table after DELETE. Check its triggers",
+      );
     }
     this.#removedOffset = lastOffset;
     if (isFull) return 0;
@@ -189,12 +192,12 @@ export class OutboxReader implements RunningSource {
     const malformed = read.filter((each) => "code" in each);
     await this.#refuse(table, malformed);
     while (records.length > 0) {
-      const first = await this.#intake.deliver(STREAM, records);
+      const first = await this.#intake.deliver(OUTBOX_STREAM, records);
       if (first === undefined) return;
       // Set aside all other bad rows in one step: a wrong name may occur in thousands of rows, and
       // good rows wait behind them.
       const later = records.filter(({ offset }) => offset > first.offset);
-      const others = await this.#intake.findPoison(STREAM, later);
+      const others = await this.#intake.findPoison(OUTBOX_STREAM, later);
       await this.#refuse(table, [first, ...others]);
       const refused = new Set(others.map(({ offset }) => offset));
       records = later.filter(({ offset }) => !refused.has(offset));
@@ -205,10 +208,10 @@ export class OutboxReader implements RunningSource {
    * Marks rows as refused. This must happen before any later row is delivered, after which the
    * partitions would drop these rows as duplicates.
    */
-  async #refuse(table: OutboxTable, poison: readonly Poison[]): Promise<void> {
+  async #refuse(table: OutboxTable, poison: readonly PoisonRecord[]): Promise<void> {
     if (poison.length === 0) return;
     await table.refuse(poison);
-    for (const _row of poison) this.#intake.skipped(STREAM);
+    for (const _row of poison) this.#intake.skipped(OUTBOX_STREAM);
   }
 
   /**

@@ -1,6 +1,6 @@
 /** Converts a row of the outbox table into a stream record. */
 
-import type { Poison, StreamRecord } from "#connectors/subscriptions/source";
+import type { PoisonRecord, StreamRecord } from "#connectors/subscriptions/source";
 import { shortenText } from "#core/model/index";
 
 /** A row as the database returns it. */
@@ -30,9 +30,13 @@ const SHOWN_LENGTH_MAX = 100;
 const START_MS_MAX = 253_402_300_799_999;
 const NOTHING = new Uint8Array();
 
-export function recordOfRow(row: OutboxRow, rowBytesMax: number): StreamRecord | Poison {
+export function recordOfRow(row: OutboxRow, rowBytesMax: number): StreamRecord | PoisonRecord {
   const offset = Number(row.offset);
-  const invalid = (message: string): Poison => ({ offset, code: "INVALID_ARGUMENT", message });
+  const invalid = (message: string): PoisonRecord => ({
+    offset,
+    code: "INVALID_ARGUMENT",
+    message,
+  });
   if (row.bytes > rowBytesMax) {
     const message = `the row has ${row.bytes} bytes; the limit is ${rowBytesMax}`;
     return { offset, code: "PAYLOAD_TOO_LARGE", message };

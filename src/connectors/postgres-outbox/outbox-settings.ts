@@ -1,7 +1,7 @@
 /** Reads the source and the options of an outbox subscription. */
 import { revealOptions } from "#base/secret-options";
 import { invalidSubscription } from "#connectors/subscriptions/sink";
-import type { NewSubscription, Options } from "#connectors/subscriptions/source";
+import type { NewSubscription, SourceOptions } from "#connectors/subscriptions/source";
 import { type AuthenticationRules, readMethods } from "./authentication.ts";
 import { PEM_OPTIONS, sortParameters } from "./parameters.ts";
 import { parseSource, type Server } from "./source-url.ts";
@@ -23,7 +23,7 @@ const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1)$/;
 export interface OutboxSettings {
   /** The source URL, without secrets and options. */
   readonly source: string;
-  readonly options: Options;
+  readonly options: SourceOptions;
   /** Messages for the user about parameters that were dropped because they have no effect. */
   readonly notes: readonly string[];
   /** One of these servers has to be the primary. */
@@ -46,7 +46,7 @@ export interface OutboxSettings {
  * @throws ServerError `SUBSCRIPTION_INVALID`, whose message contains no value that may be a secret
  */
 export function readSettings(wanted: Pick<NewSubscription, "source" | "options">): OutboxSettings {
-  const { address, parameters, ...place } = parseSource(
+  const { address, parameters, ...location } = parseSource(
     wanted.source,
     revealOptions(wanted.options),
   );
@@ -55,13 +55,13 @@ export function readSettings(wanted: Pick<NewSubscription, "source" | "options">
   checkValues(given);
   const { sslrootcert: root, ...others } = given;
   const needsBinding = given["channel_binding"] === "require";
-  const isLocal = place.servers.every(({ host }) => LOOPBACK.test(host));
+  const isLocal = location.servers.every(({ host }) => LOOPBACK.test(host));
   const localMode = needsBinding || given["ssl_min_protocol_version"] ? "require" : "disable";
   const {
     table: tableName = DEFAULT_TABLE,
     sslmode = isLocal && root !== SYSTEM ? localMode : "verify-full",
     ...rest
-  }: Options = root === SYSTEM ? others : given;
+  }: SourceOptions = root === SYSTEM ? others : given;
   const table = quoteTable(tableName);
   if (table === undefined) throw invalidSubscription(TABLE_NAME_RULE);
   const sslMode = SSL_MODES.find((mode) => mode === sslmode);
@@ -76,7 +76,7 @@ export function readSettings(wanted: Pick<NewSubscription, "source" | "options">
     throw invalidSubscription(`poll.interval.ms must be from ${POLL_MS.min} to ${POLL_MS.max}`);
   }
   return {
-    ...{ ...place, tableName, table, sslMode, pollMs },
+    ...{ ...location, tableName, table, sslMode, pollMs },
     source: `${address}?table=${tableName}`,
     options: { ...rest, sslmode },
     notes: sorted.withoutEffect.map((name) => `The parameter ${name} has no effect`),
@@ -91,7 +91,7 @@ function readConnectSeconds(text = `${CONNECT_S.usual}`): number {
   return Number(text) > 0 ? Math.min(Number(text), CONNECT_S.max) : CONNECT_S.max;
 }
 
-function checkValues(options: Options): void {
+function checkValues(options: SourceOptions): void {
   for (const name of PEM_OPTIONS) {
     const value = options[name];
     if (value === undefined || (name === "sslrootcert" && value === SYSTEM)) continue;

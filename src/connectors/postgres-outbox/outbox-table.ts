@@ -1,4 +1,4 @@
-import type { Poison } from "#connectors/subscriptions/source";
+import type { PoisonRecord } from "#connectors/subscriptions/source";
 import type { Database } from "./database.ts";
 import type { OutboxRow } from "./outbox-row.ts";
 import type { OutboxSettings } from "./outbox-settings.ts";
@@ -37,23 +37,23 @@ const DUE = `CASE WHEN created_at BETWEEN '1500-01-01' AND '10000-01-01'
  * The SQLSTATE classes that a single row's contents can cause: invalid data (22) and exceeded
  * limits (54).
  */
-const OF_A_ROW = /^(22|54)...$/;
+const ROW_ERROR_STATES = /^(22|54)...$/;
 
-export interface Batch {
+export interface OutboxBatch {
   readonly rows: readonly OutboxRow[];
   /** Rows that the database cannot send. If there are any, `rows` is empty. */
-  readonly unreadable: readonly Poison[];
+  readonly unreadable: readonly PoisonRecord[];
   /** True if the batch reached its limit, so that more rows may be waiting. */
   readonly isFull: boolean;
 }
 
-interface TableFacts {
+interface TableInfo {
   readonly payload_type: string | null;
   readonly sequence: string | null;
   readonly is_permitted: boolean;
 }
 
-export interface Look {
+export interface OutboxPoll {
   /** False after a switchover or a restart of the server. */
   readonly isPrimary: boolean;
   readonly hasRowSecurity: boolean;
@@ -97,7 +97,7 @@ export class OutboxTable {
   static async open(primary: Primary, settings: OutboxSettings): Promise<OutboxTable> {
     const { database } = primary;
     const { table, tableName, user } = settings;
-    const [facts] = await database.query<TableFacts>(
+    const [info] = await database.query<TableInfo>(
       `SELECT sequence,
          (SELECT atttypid::regtype::text FROM pg_attribute
            WHERE attrelid = found AND attname = 'payload') AS payload_type,
@@ -108,35 +108,35 @@ export class OutboxTable {
          FROM to_regclass($1) AS found WHERE found IS NOT NULL) AS outbox`,
       [table],
     );
-    if (facts === undefined || facts.sequence === null) {
+    if (info === undefined || info.sequence === null) {
       throw new Error(
         `there is no table ${tableName} with its sequence. ` +
           `"stet subscriptions outbox-sql --table ${tableName}" prints the SQL that creates them`,
       );
     }
-    if (!facts.is_permitted) {
+    if (!info.is_permitted) {
       throw new Error(
         `the user ${user} needs SELECT, UPDATE and DELETE on ${tableName}, ` +
-          `and UPDATE on the sequence ${facts.sequence}`,
+          `and UPDATE on the sequence ${info.sequence}`,
       );
     }
-    const opened = new OutboxTable(primary, table, facts.payload_type === "bytea");
+    const opened = new OutboxTable(primary, table, info.payload_type === "bytea");
     // This query fails if a column is missing.
     await database.query(opened.#select(0, 0));
     return opened;
   }
 
   /** Polls the table for waiting rows, without writing anything. */
-  async look(): Promise<Look> {
+  async poll(): Promise<OutboxPoll> {
     const pages = `pg_stat_get_xact_blocks_fetched('${this.#table}'::regclass)::float8`;
-    const [look] = await this.#database.query<Look & { before: number; after: number }>(
+    const [result] = await this.#database.query<OutboxPoll & { before: number; after: number }>(
       `SELECT ${IS_WRITABLE} AND ${this.#isSameServer} AS "isPrimary",
          row_security_active('${this.#table}') AS "hasRowSecurity", ${pages} AS before,
          (SELECT true FROM ${this.#table} WHERE error IS NULL ORDER BY stet_offset, id LIMIT 1)
            IS NOT NULL AS "hasRows", ${pages} AS after`,
     );
-    const { before, after, ...facts } = look as NonNullable<typeof look>;
-    return { ...facts, pages: after - before };
+    const { before, after, ...info } = result as NonNullable<typeof result>;
+    return { ...info, pages: after - before };
   }
 
   /**
@@ -197,13 +197,13 @@ export class OutboxTable {
    * Reads the first claimed rows, in order. For a row larger than `rowBytesMax`, it reads only the
    * size.
    */
-  async read(rowBytesMax: number): Promise<Batch> {
+  async read(rowBytesMax: number): Promise<OutboxBatch> {
     const sql = `${BOUNDED} ${this.#select(this.#rowsMax, rowBytesMax)}`;
     let rows: readonly OutboxRow[];
     try {
       rows = await this.#database.query<OutboxRow>(sql);
     } catch (error) {
-      const isOfRow = OF_A_ROW.test((error as { code?: string }).code ?? "");
+      const isOfRow = ROW_ERROR_STATES.test((error as { code?: string }).code ?? "");
       const unreadable = isOfRow ? await this.#findUnreadable() : [];
       if (unreadable.length === 0) throw error;
       return { rows: [], unreadable, isFull: true };
@@ -218,7 +218,7 @@ export class OutboxTable {
    * Finds the unreadable rows by making the database try each claimed row, since its error does not
    * name the row.
    */
-  async #findUnreadable(): Promise<readonly Poison[]> {
+  async #findUnreadable(): Promise<readonly PoisonRecord[]> {
     const texts = TEXTS.map((name) => `convert_to(${name}::text, 'UTF8')`);
     const claimed = `FROM ${this.#table} WHERE error IS NULL AND stet_offset`;
     const found = await this.#database.query<{ key: string; value: string }>(`${BOUNDED}
@@ -253,7 +253,7 @@ export class OutboxTable {
    * that reappeared with its old offset would be dropped as a duplicate. Once its error is cleared,
    * a row is claimed again like a new one.
    */
-  async refuse(rows: readonly Poison[]): Promise<void> {
+  async refuse(rows: readonly PoisonRecord[]): Promise<void> {
     // Use only printable ASCII, which every database encoding supports.
     const reasons = rows.map(({ code, message }) => `${code}: ${message}`.replace(/[^ -~]/g, "?"));
     await this.#database.query(

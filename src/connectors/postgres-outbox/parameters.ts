@@ -1,6 +1,6 @@
 /** The parameters that `psql`, hosting providers, Prisma and JDBC put into a database's URL. */
 import { invalidSubscription } from "#connectors/subscriptions/sink";
-import type { Options } from "#connectors/subscriptions/source";
+import type { SourceOptions } from "#connectors/subscriptions/source";
 import { DEFAULT_TABLE } from "./table-definition.ts";
 
 export const PEM_OPTIONS = ["sslrootcert", "sslcert", "sslkey"];
@@ -8,13 +8,13 @@ export const PEM_OPTIONS = ["sslrootcert", "sslcert", "sslkey"];
  * Options that need the format `outbox-parameters`. Nodes of an earlier format cannot read a
  * subscription that has any of them.
  */
-export const LATER_OPTIONS = [
+export const FORMAT_GATED_OPTIONS = [
   ...["sslpassword", "ssl_min_protocol_version", "channel_binding", "require_auth"],
   ...["connect_timeout", "application_name", "options"],
 ];
 const OPTIONS = [
   ...["table", "password", "sslmode", ...PEM_OPTIONS, "poll.interval.ms"],
-  ...LATER_OPTIONS,
+  ...FORMAT_GATED_OPTIONS,
 ];
 
 /** Maps the parameter names of JDBC and Go to Stet's names. */
@@ -81,7 +81,7 @@ const SSL_MODES: ReadonlyMap<string, string> = new Map([
 
 export interface SortedParameters {
   /** The parameters that an outbox supports, under their standard names. */
-  readonly options: Options;
+  readonly options: SourceOptions;
   /** The names of the parameters that were ignored. */
   readonly withoutEffect: readonly string[];
 }
@@ -92,7 +92,7 @@ export interface SortedParameters {
  * @param isJdbc true for a JDBC URL, where `ssl=true` also verifies the certificate
  * @throws ServerError `SUBSCRIPTION_INVALID`, whose message contains no value
  */
-export function sortParameters(parameters: Options, isJdbc: boolean): SortedParameters {
+export function sortParameters(parameters: SourceOptions, isJdbc: boolean): SortedParameters {
   const options: Record<string, string> = {};
   const withoutEffect: string[] = [];
   const modes: string[] = [];

@@ -1,5 +1,5 @@
 /** Finds the server of an outbox that accepts writes. */
-import { Database, type Network, reasonOf } from "./database.ts";
+import { Database, type OutboxNetwork, reasonOf } from "./database.ts";
 import type { OutboxSettings, Server } from "./outbox-settings.ts";
 
 /**
@@ -25,7 +25,7 @@ export interface Primary {
  */
 export async function findPrimary(
   settings: OutboxSettings,
-  network: Network,
+  network: OutboxNetwork,
   signal?: AbortSignal,
 ): Promise<Primary> {
   signal?.throwIfAborted();
@@ -37,12 +37,16 @@ export async function findPrimary(
   const ask = async (server: Server) => {
     const database = new Database(settings, server, network);
     opened.push(database);
-    const [facts] = await database.query<{ id: string; is_standby: boolean; is_writable: boolean }>(
+    const [status] = await database.query<{
+      id: string;
+      is_standby: boolean;
+      is_writable: boolean;
+    }>(
       `SELECT ${SERVER_ID} AS id, pg_is_in_recovery() AS is_standby, ${IS_WRITABLE} AS is_writable`,
     );
-    if (facts?.is_writable === true) return { database, id: BigInt(facts.id), name: server.name };
+    if (status?.is_writable === true) return { database, id: BigInt(status.id), name: server.name };
     throw new Error(
-      facts?.is_standby === true
+      status?.is_standby === true
         ? "the server is a standby. Name the primary"
         : "the server is read-only. Name the primary, or turn off default_transaction_read_only",
     );

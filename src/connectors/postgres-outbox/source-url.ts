@@ -1,6 +1,6 @@
 /** Splits the URL of a database, as `psql` does. */
 import { invalidSubscription } from "#connectors/subscriptions/sink";
-import type { Options } from "#connectors/subscriptions/source";
+import type { SourceOptions } from "#connectors/subscriptions/source";
 
 const FORM = "postgres://<user>@<host>:<port>/<database>?table=<table>";
 const DEFAULT_PORT = 5432;
@@ -26,14 +26,14 @@ export interface SourceUrl {
   readonly user: string;
   readonly database: string;
   /** The password, and all parameters that are not part of the address. */
-  readonly parameters: Options;
+  readonly parameters: SourceOptions;
 }
 
 /**
  * @param options override the URL's parameters, which in turn override its other parts
  * @throws ServerError `SUBSCRIPTION_INVALID`, whose message contains no part of the URL
  */
-export function parseSource(source: string, options: Options): SourceUrl {
+export function parseSource(source: string, options: SourceOptions): SourceUrl {
   const [, login = "", hosts = "", path = "", query = ""] = PARTS.exec(source.trim()) ?? [];
   // An unescaped "/" in a password would move the rest of the password into the path.
   if (/[/@#]/.test(path)) throw malformed();
@@ -46,7 +46,7 @@ export function parseSource(source: string, options: Options): SourceUrl {
   const written = [...new URLSearchParams(search)];
   // Refuse escapes that are not valid UTF-8, such as a literal "%ab" in a password.
   if (written.some(([, value]) => value.includes("\uFFFD"))) throw malformed();
-  const { user, dbname, host, port, ...parameters }: Options = {
+  const { user, dbname, host, port, ...parameters }: SourceOptions = {
     ...(password && { password }),
     ...Object.fromEntries(written),
     ...options,

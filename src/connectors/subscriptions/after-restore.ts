@@ -4,7 +4,7 @@
  */
 import type { Subscription } from "./source.ts";
 
-export const GROUP = "group.id";
+export const GROUP_ID_OPTION = "group.id";
 const GROUP_SUFFIX = /-restored-\d+$/;
 
 const SHARED_SOURCE =
@@ -17,12 +17,15 @@ const SHARED_SOURCE =
  * that reads in a consumer group gets a separate group. Any other subscription deletes records from
  * its source, so it is paused until an operator resumes it.
  */
-export function inherit<Stored extends Subscription>(stored: Stored, fingerprint: string): Stored {
-  const { [GROUP]: group } = stored.options;
+export function inheritSubscription<Stored extends Subscription>(
+  stored: Stored,
+  fingerprint: string,
+): Stored {
+  const { [GROUP_ID_OPTION]: group } = stored.options;
   const inherited = { ...stored, restoredIn: fingerprint };
   if (group === undefined) return { ...inherited, isPaused: true, pauseReason: SHARED_SOURCE };
   const own = `${String(group).replace(GROUP_SUFFIX, "")}-restored-${fingerprint}`;
-  return { ...inherited, options: { ...stored.options, [GROUP]: own } };
+  return { ...inherited, options: { ...stored.options, [GROUP_ID_OPTION]: own } };
 }
 
 /** Returns a note for the operator about an inherited subscription, if one is needed. */
@@ -34,9 +37,9 @@ export function noteOnRestore(subscription: Subscription): string | undefined {
       `Once that has stopped, run "stet subscriptions resume ${id}".`
     );
   }
-  if (restoredIn === undefined || options[GROUP] === undefined) return undefined;
+  if (restoredIn === undefined || options[GROUP_ID_OPTION] === undefined) return undefined;
   return (
     `The subscription to ${source} reads on from the restored moment, in the consumer group ` +
-    `${options[GROUP]}.`
+    `${options[GROUP_ID_OPTION]}.`
   );
 }

@@ -6,14 +6,16 @@ import type {
   SubscriptionState,
   SubscriptionStatus,
 } from "#core/api-types/subscriptions";
-import type { ReadingReport } from "./reading.ts";
-import type { Checked, StreamStatus, Subscription } from "./source.ts";
+import type { SubscriptionReport } from "./reading.ts";
+import type { CheckedSubscription, StreamStatus, Subscription } from "./source.ts";
 
-export interface NodeReport extends ReadingReport {
+export interface NodeReport extends SubscriptionReport {
   readonly node: number;
 }
 
-export function subscriptionBody(subscription: Subscription & Checked): SubscriptionBody {
+export function subscriptionBody(
+  subscription: Subscription & CheckedSubscription,
+): SubscriptionBody {
   const { id, source, sink, options, notes = [] } = subscription;
   const info = notes.map((message) => ({ message }));
   return { id, source, sink, options: maskSecrets(options), ...(info.length > 0 && { info }) };
@@ -38,11 +40,11 @@ export function statusOf(
       left.stream.length - right.stream.length || (left.stream < right.stream ? -1 : 1),
   );
   const lags = streams.flatMap(({ lag }) => lag ?? []);
-  const troubles = reports.flatMap(({ node, troubles: own }) =>
+  const problems = reports.flatMap(({ node, troubles: own }) =>
     own.map(({ sinceMs, ...rest }) => ({ ...rest, node, since: new Date(sinceMs).toISOString() })),
   );
   let state: SubscriptionState = streams.length === 0 ? "starting" : "running";
-  if (troubles.length > 0) state = "stuck";
+  if (problems.length > 0) state = "stuck";
   return {
     ...subscriptionBody({ ...subscription, notes: streams.flatMap((each) => each.slowedBy ?? []) }),
     state: subscription.isPaused ? "paused" : state,
@@ -55,7 +57,7 @@ export function statusOf(
       offset,
       lag,
     })),
-    troubles,
+    troubles: problems,
     created_at: new Date(subscription.createdAtMs).toISOString(),
   };
 }

@@ -12,9 +12,14 @@ import {
   refusingGroupOf,
   withPosition,
 } from "#runtime/submit/record-gate";
-import { type Partitions, ProducerLink } from "./producer-link.ts";
+import { type PartitionAccess, ProducerLink } from "./producer-link.ts";
 import { type ReaderOptions, RecordReader } from "./record-reader.ts";
-import { nameOfStream, type Poison, type Standing, type StreamRecord } from "./source.ts";
+import {
+  nameOfStream,
+  type PoisonRecord,
+  type StreamProgress,
+  type StreamRecord,
+} from "./source.ts";
 import { bytesOfRecord } from "./source-call.ts";
 import type { StoredSubscription } from "./subscription-registry.ts";
 
@@ -48,10 +53,10 @@ const CHECKS_MAX = 64;
  */
 const UNREGISTERED = new Set(["SERVICE_NOT_FOUND", "HANDLER_NOT_FOUND"]);
 
-export interface FeederOptions {
+export interface RecordFeederOptions {
   readonly wayIn: WayIn;
   readonly reader: ReaderOptions;
-  readonly partitions: Partitions;
+  readonly partitions: PartitionAccess;
   readonly leaders: GatePartitions;
   readonly scheduler: Scheduler;
   readonly signal: AbortSignal;
@@ -59,7 +64,7 @@ export interface FeederOptions {
   /** Called when records of a stream have become calls. */
   onTaken(stream: string, count: number): void;
   /** Called with the reason why a stream is blocked, and with undefined when it continues. */
-  onTrouble(stream: string, problem: string | undefined): void;
+  onProblem(stream: string, problem: string | undefined): void;
 }
 
 /** The progress of one delivery across its attempts, by offset. */
@@ -78,7 +83,7 @@ interface ReadRecord extends NumberedCall {
 }
 
 /** The batches for one partition, in order. */
-interface Lane {
+interface BatchQueue {
   readonly batches: NumberedCall[][];
   /** The size of the last batch. */
   bytes: number;
@@ -91,16 +96,16 @@ interface Lane {
  * when all earlier calls of its stream for that partition are durable. With that rule, any number
  * of concurrent senders is harmless.
  */
-export class Feeder {
+export class RecordFeeder {
   readonly #subscription: StoredSubscription;
-  readonly #options: FeederOptions;
+  readonly #options: RecordFeederOptions;
   readonly #reader: RecordReader;
   readonly #link: ProducerLink;
   readonly #gate: RecordGate;
   readonly #cutOff = new AbortController();
   readonly #turns = new Semaphore();
 
-  constructor(subscription: StoredSubscription, options: FeederOptions) {
+  constructor(subscription: StoredSubscription, options: RecordFeederOptions) {
     this.#subscription = subscription;
     this.#options = options;
     this.#reader = new RecordReader(subscription, options.wayIn, options.reader);
@@ -111,42 +116,45 @@ export class Feeder {
     options.signal.addEventListener("abort", cutOffLater);
   }
 
-  /** Implements `Intake.deliver`. */
-  deliver(stream: string, records: readonly StreamRecord[]): Promise<Poison | undefined> {
+  /** Implements `SourceContext.deliver`. */
+  deliver(stream: string, records: readonly StreamRecord[]): Promise<PoisonRecord | undefined> {
     const delivery: Delivery = { stream, durable: new Set(), admitted: new Map() };
     const handOver = () => this.#handOver(delivery, records);
-    return this.#persist(stream, () => {
+    return this.#retry(stream, () => {
       return records.length <= FEW_RECORDS ? handOver() : this.#turns.run(handOver);
     });
   }
 
-  /** Implements `Intake.findPoison`. */
-  async findPoison(stream: string, records: readonly StreamRecord[]): Promise<readonly Poison[]> {
+  /** Implements `SourceContext.findPoison`. */
+  async findPoison(
+    stream: string,
+    records: readonly StreamRecord[],
+  ): Promise<readonly PoisonRecord[]> {
     const { wayIn, reader: options, refreshSchema } = this.#options;
     await refreshSchema();
     // These calls are not sent, so they get no spans.
     const reader = new RecordReader(this.#subscription, wayIn, { ...options, tracer: undefined });
-    const [poison, calls]: [Poison[], NumberedCall[]] = [[], []];
+    const [poison, calls]: [PoisonRecord[], NumberedCall[]] = [[], []];
     for (const record of records) {
       const request = reader.read(record);
       if ("code" in request) poison.push(request);
       else calls.push({ offset: record.offset, request });
     }
-    return this.#persist(stream, async () => {
+    return this.#retry(stream, async () => {
       const all = [...poison];
       for await (const refused of this.#refusals(stream, calls)) all.push(refused);
       return all;
     });
   }
 
-  /** Implements `Intake.standing`. */
-  standing(stream: string): Promise<Standing> {
-    return this.#persist(stream, () => this.#link.standing(stream));
+  /** Implements `SourceContext.standing`. */
+  standing(stream: string): Promise<StreamProgress> {
+    return this.#retry(stream, () => this.#link.standing(stream));
   }
 
-  /** Implements `Intake.streams`. */
+  /** Implements `SourceContext.streams`. */
   streams(): Promise<readonly string[] | undefined> {
-    return this.#persist("", () => this.#link.streams());
+    return this.#retry("", () => this.#link.streams());
   }
 
   /**
@@ -205,7 +213,7 @@ export class Feeder {
   async *#refusals(
     stream: string,
     all: readonly NumberedCall[],
-  ): AsyncGenerator<Poison, undefined> {
+  ): AsyncGenerator<PoisonRecord, undefined> {
     const calls = all.filter(({ request }) => this.#gate.mayRefuse(request));
     const taken = new Map<number, number>();
     while (calls.length > 0) {
@@ -230,14 +238,14 @@ export class Feeder {
   /** Groups calls by partition, sends them, and records which have become durable. */
   async #send(delivery: Delivery, all: readonly ReadRecord[]): Promise<void> {
     const { stream, durable } = delivery;
-    const lanes = new Map<number, Lane>();
+    const queues = new Map<number, BatchQueue>();
     for (const { offset, request, bytes } of all) {
       const partitionId = this.#options.partitions.partitionOf(request.id);
-      const lane = lanes.get(partitionId) ?? { batches: [], bytes: 0 };
-      lanes.set(partitionId, lane);
-      addCall(lane, { offset, request: this.#admit(delivery, offset, request) }, bytes);
+      const queue = queues.get(partitionId) ?? { batches: [], bytes: 0 };
+      queues.set(partitionId, queue);
+      addCall(queue, { offset, request: this.#admit(delivery, offset, request) }, bytes);
     }
-    const sent = [...lanes].map(async ([partitionId, { batches }]) => {
+    const sent = [...queues].map(async ([partitionId, { batches }]) => {
       for (const calls of batches) {
         this.#cutOff.signal.throwIfAborted();
         const { takenCount } = await this.#link.send(partitionId, { stream, calls });
@@ -263,37 +271,37 @@ export class Feeder {
   }
 
   /** Retries until the attempt succeeds or the subscription stops. */
-  async #persist<Result>(stream: string, attempt: () => Promise<Result>): Promise<Result> {
-    const { scheduler, signal, onTrouble } = this.#options;
+  async #retry<Result>(stream: string, attempt: () => Promise<Result>): Promise<Result> {
+    const { scheduler, signal, onProblem } = this.#options;
     const name = nameOfStream(stream);
     for (let tries = 1; ; tries++) {
       signal.throwIfAborted();
       try {
         const result = await unlessAborted(attempt(), this.#cutOff.signal);
-        onTrouble(name, undefined);
+        onProblem(name, undefined);
         return result;
       } catch (error) {
         signal.throwIfAborted();
         const { code, message } = error as Error & { readonly code?: string };
-        if (tries > QUIET_TRIES || code === "PARTITION_UNAVAILABLE") onTrouble(name, message);
+        if (tries > QUIET_TRIES || code === "PARTITION_UNAVAILABLE") onProblem(name, message);
         await sleep(scheduler, backoffMs(BACKOFF, tries), signal);
       }
     }
   }
 }
 
-function addCall(lane: Lane, call: NumberedCall, bytes: number): void {
-  const last = lane.batches.at(-1);
+function addCall(queue: BatchQueue, call: NumberedCall, bytes: number): void {
+  const last = queue.batches.at(-1);
   if (
     last !== undefined &&
     last.length < BATCH_CALLS_MAX &&
-    lane.bytes + bytes <= BATCH_BYTES_MAX
+    queue.bytes + bytes <= BATCH_BYTES_MAX
   ) {
     last.push(call);
-    lane.bytes += bytes;
+    queue.bytes += bytes;
   } else {
-    lane.batches.push([call]);
-    lane.bytes = bytes;
+    queue.batches.push([call]);
+    queue.bytes = bytes;
   }
 }
 

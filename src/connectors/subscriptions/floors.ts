@@ -1,5 +1,5 @@
 import type { Clock } from "#base/clock";
-import type { Place } from "./source.ts";
+import type { SourceStreamPosition } from "./source.ts";
 
 /**
  * Each low watermark adds a log record to every partition, so a stream that hardly advances reports
@@ -8,11 +8,11 @@ import type { Place } from "./source.ts";
 const BUSY = { records: 1_000, everyMs: 30_000 };
 const QUIET_EVERY_MS = 300_000;
 
-export interface FloorsOptions {
+export interface LowWatermarkReporterOptions {
   readonly clock: Clock;
   /** Aborts when the subscription stops on this node. */
   readonly signal: AbortSignal;
-  setFloor(stream: string, place: Place): Promise<void>;
+  setLowWatermark(stream: string, position: SourceStreamPosition): Promise<void>;
 }
 
 /**
@@ -20,53 +20,55 @@ export interface FloorsOptions {
  * records are durable. Without it, a partition that receives no record of a stream could not tell
  * the next reader where to continue.
  */
-export class Floors {
-  readonly #options: FloorsOptions;
+export class LowWatermarkReporter {
+  readonly #options: LowWatermarkReporterOptions;
   /** By stream: the last position that all partitions have received, and when. */
-  readonly #told = new Map<string, Place & { readonly atMs: number }>();
+  readonly #reported = new Map<string, SourceStreamPosition & { readonly atMs: number }>();
   /** By stream: the position that is queued or being sent. */
-  readonly #due = new Map<string, Place>();
+  readonly #due = new Map<string, SourceStreamPosition>();
 
-  constructor(options: FloorsOptions) {
+  constructor(options: LowWatermarkReporterOptions) {
     this.#options = options;
   }
 
-  /** Implements `Intake.reached`. */
-  reached(stream: string, place: Place): void {
-    if (this.#due.has(stream) || !this.#isDue(stream, place)) return;
-    this.#due.set(stream, place);
-    if (this.#due.size === 1) void this.#tellAll();
+  /** Implements `SourceContext.reached`. */
+  reached(stream: string, position: SourceStreamPosition): void {
+    if (this.#due.has(stream) || !this.#isDue(stream, position)) return;
+    this.#due.set(stream, position);
+    if (this.#due.size === 1) void this.#reportAll();
   }
 
-  /** Implements `Intake.leave`. */
-  async leave(stream: string, place: Place): Promise<void> {
-    const told = this.#told.get(stream);
-    if (told?.offset === place.offset && told.landmark === place.landmark) return;
-    await this.#tell(stream, place);
+  /** Implements `SourceContext.leave`. */
+  async leave(stream: string, position: SourceStreamPosition): Promise<void> {
+    const reported = this.#reported.get(stream);
+    if (reported?.offset === position.offset && reported.fingerprint === position.fingerprint)
+      return;
+    await this.#report(stream, position);
   }
 
-  #isDue(stream: string, { offset, landmark }: Place): boolean {
-    const told = this.#told.get(stream);
-    if (told === undefined || (told.landmark === undefined && landmark !== undefined)) return true;
-    const moved = offset - told.offset;
+  #isDue(stream: string, { offset, fingerprint }: SourceStreamPosition): boolean {
+    const reported = this.#reported.get(stream);
+    if (reported === undefined || (reported.fingerprint === undefined && fingerprint !== undefined))
+      return true;
+    const moved = offset - reported.offset;
     const everyMs = moved >= BUSY.records ? BUSY.everyMs : QUIET_EVERY_MS;
-    return moved > 0 && this.#options.clock.monotonicMs() - told.atMs >= everyMs;
+    return moved > 0 && this.#options.clock.monotonicMs() - reported.atMs >= everyMs;
   }
 
   /** Reports the due streams one at a time, including those that become due in the meantime. */
-  async #tellAll(): Promise<void> {
-    for (const [stream, place] of this.#due) {
+  async #reportAll(): Promise<void> {
+    for (const [stream, position] of this.#due) {
       if (this.#options.signal.aborted) return;
-      await this.#tell(stream, place);
+      await this.#report(stream, position);
       this.#due.delete(stream);
     }
   }
 
-  async #tell(stream: string, place: Place): Promise<void> {
-    const { clock, setFloor } = this.#options;
+  async #report(stream: string, position: SourceStreamPosition): Promise<void> {
+    const { clock, setLowWatermark } = this.#options;
     try {
-      await setFloor(stream, place);
-      this.#told.set(stream, { ...place, atMs: clock.monotonicMs() });
+      await setLowWatermark(stream, position);
+      this.#reported.set(stream, { ...position, atMs: clock.monotonicMs() });
     } catch {
       // The source's next report retries this. Deliveries of its records report the problem.
     }

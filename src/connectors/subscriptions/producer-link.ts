@@ -1,11 +1,16 @@
 import type { InvocationId } from "#core/model/index";
 import { ALL_STREAMS, type IngestBatch } from "#core/state-machine/index";
 import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
-import { nameOfStream, type Place, type Progress, type Standing } from "./source.ts";
+import {
+  nameOfStream,
+  type ProgressQueries,
+  type SourceStreamPosition,
+  type StreamProgress,
+} from "./source.ts";
 import type { StoredSubscription } from "./subscription-registry.ts";
 
 /** The interface through which subscriptions reach the partitions. */
-export interface Partitions {
+export interface PartitionAccess {
   ids(): readonly number[];
   /** Returns the ids of the partitions that this node leads. */
   ledIds(): readonly number[];
@@ -21,11 +26,11 @@ type Batch = Pick<IngestBatch, "stream" | "calls" | "floor" | "landmark">;
  * Sends one subscription's batches to partitions, without retries. A send rejects if the partition
  * does not accept the batch.
  */
-export class ProducerLink implements Progress {
+export class ProducerLink implements ProgressQueries {
   readonly #subscription: StoredSubscription;
-  readonly #partitions: Partitions;
+  readonly #partitions: PartitionAccess;
 
-  constructor(subscription: StoredSubscription, partitions: Partitions) {
+  constructor(subscription: StoredSubscription, partitions: PartitionAccess) {
     this.#subscription = subscription;
     this.#partitions = partitions;
   }
@@ -47,14 +52,14 @@ export class ProducerLink implements Progress {
    * are complete, and after a restore one may be behind the others, so the lowest resume offset
    * counts.
    */
-  async standing(stream: string): Promise<Standing> {
+  async standing(stream: string): Promise<StreamProgress> {
     const replies = await this.#askAll(stream);
     const resumed = replies.flatMap((reply) => reply.resumeOffset ?? []);
     const taken = replies.flatMap((reply) => reply.highestOffset ?? []);
     return {
       resumeOffset: resumed.length < replies.length ? undefined : Math.min(...resumed),
       highestOffset: taken.length === 0 ? undefined : Math.max(...taken),
-      landmarks: [...new Set(replies.flatMap((reply) => reply.landmark ?? []))],
+      fingerprints: [...new Set(replies.flatMap((reply) => reply.landmark ?? []))],
     };
   }
 
@@ -69,12 +74,12 @@ export class ProducerLink implements Progress {
   }
 
   /** Notifies all partitions that every record before an offset is durable. */
-  async setFloor(stream: string, place: Place): Promise<void> {
-    await this.#askAll(stream, place);
+  async setLowWatermark(stream: string, position: SourceStreamPosition): Promise<void> {
+    await this.#askAll(stream, position);
   }
 
-  #askAll(stream: string, place?: Place) {
-    const batch = { stream, calls: [], floor: place?.offset, landmark: place?.landmark };
+  #askAll(stream: string, position?: SourceStreamPosition) {
+    const batch = { stream, calls: [], floor: position?.offset, landmark: position?.landmark };
     return Promise.all(this.#partitions.ids().map((id) => this.send(id, batch)));
   }
 }

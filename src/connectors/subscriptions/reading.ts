@@ -3,36 +3,36 @@ import type { Clock, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import { allows } from "#core/records/formats";
 import type { GatePartitions } from "#runtime/submit/record-gate";
-import { Feeder } from "./feeder.ts";
-import { Floors } from "./floors.ts";
-import { type Partitions, ProducerLink } from "./producer-link.ts";
+import { RecordFeeder } from "./feeder.ts";
+import { LowWatermarkReporter } from "./floors.ts";
+import { type PartitionAccess, ProducerLink } from "./producer-link.ts";
 import type { ReaderOptions } from "./record-reader.ts";
 import type {
-  Place,
-  Placement,
   RunningSource,
   SourceKind,
+  SourceStreamPosition,
   StreamStatus,
   Subscription,
+  SubscriptionPosition,
 } from "./source.ts";
 import type { StoredSubscription } from "./subscription-registry.ts";
 
-export interface Trouble {
+export interface StreamProblem {
   readonly stream: string;
   readonly message: string;
   readonly sinceMs: number;
 }
 
 /** The status of a subscription on a node that reads it. */
-export interface ReadingReport {
+export interface SubscriptionReport {
   readonly id: string;
   readonly streams: readonly StreamStatus[];
-  readonly troubles: readonly Trouble[];
+  readonly troubles: readonly StreamProblem[];
 }
 
-export interface ReadingOptions {
+export interface RunningSubscriptionOptions {
   readonly reader: ReaderOptions;
-  readonly partitions: Partitions;
+  readonly partitions: PartitionAccess;
   readonly leaders: GatePartitions;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -43,7 +43,7 @@ export interface ReadingOptions {
    * it was read.
    */
   halt(subscription: Subscription, reason: string): Promise<Subscription>;
-  settle(subscription: Subscription, placement: Placement): Promise<void>;
+  settle(subscription: Subscription, placement: SubscriptionPosition): Promise<void>;
   isBeingRead(id: string): Promise<boolean>;
   /** Counts records that became calls, or were set aside. */
   count(
@@ -55,10 +55,10 @@ export interface ReadingOptions {
 }
 
 /**
- * Runs one subscription on this node. It starts the source, connects it to a `Feeder` and to the
+ * Runs one subscription on this node. It starts the source, connects it to a `RecordFeeder` and to the
  * low watermarks, and collects its problems.
  */
-export class Reading {
+export class RunningSubscription {
   readonly subscription: StoredSubscription;
   readonly #clock: Clock;
   readonly #stopping = new AbortController();
@@ -67,29 +67,40 @@ export class Reading {
    * The current problems by stream: those that the source reports, and those of delivery to the
    * partitions.
    */
-  readonly #troubles = { source: new Map<string, Trouble>(), feed: new Map<string, Trouble>() };
+  readonly #problems = {
+    source: new Map<string, StreamProblem>(),
+    feed: new Map<string, StreamProblem>(),
+  };
 
   /** @param subscription with its secrets decrypted */
-  constructor(subscription: StoredSubscription, kind: SourceKind, options: ReadingOptions) {
+  constructor(
+    subscription: StoredSubscription,
+    kind: SourceKind,
+    options: RunningSubscriptionOptions,
+  ) {
     this.subscription = subscription;
     this.#clock = options.clock;
     const { signal } = this.#stopping;
     // Each stream adds a listener while it delivers.
     setMaxListeners(0, signal);
     const logger = options.logger.child({ subscription: subscription.id });
-    const feeder = new Feeder(subscription, {
+    const feeder = new RecordFeeder(subscription, {
       ...options,
       wayIn: kind.wayIn,
       signal,
       onTaken: (stream, count) => options.count(subscription, stream, "called", count),
-      onTrouble: (stream, problem) => this.#note(this.#troubles.feed, stream, problem),
+      onProblem: (stream, problem) => this.#note(this.#problems.feed, stream, problem),
     });
     const link = new ProducerLink(subscription, options.partitions);
-    const floors = new Floors({ clock: options.clock, signal, setFloor: link.setFloor.bind(link) });
-    const storable = (place: Place): Place =>
-      allows(link.format(), "landmarks") ? place : { offset: place.offset };
-    const trouble = (stream: string, problem: string | undefined): void =>
-      this.#note(this.#troubles.source, stream, problem);
+    const watermarks = new LowWatermarkReporter({
+      clock: options.clock,
+      signal,
+      setLowWatermark: link.setLowWatermark.bind(link),
+    });
+    const storable = (position: SourceStreamPosition): SourceStreamPosition =>
+      allows(link.format(), "landmarks") ? position : { offset: position.offset };
+    const reportProblem = (stream: string, problem: string | undefined): void =>
+      this.#note(this.#problems.source, stream, problem);
     try {
       this.#source = kind.start(subscription, {
         deliver: (stream, records) => feeder.deliver(stream, records),
@@ -97,11 +108,11 @@ export class Reading {
         standing: (stream) => feeder.standing(stream),
         streams: () => feeder.streams(),
         format: () => link.format(),
-        reached: (stream, place) => floors.reached(stream, storable(place)),
-        leave: (stream, place) => floors.leave(stream, storable(place)),
+        reached: (stream, position) => watermarks.reached(stream, storable(position)),
+        leave: (stream, position) => watermarks.leave(stream, storable(position)),
         settle: (placement) => options.settle(subscription, placement),
         isBeingRead: () => options.isBeingRead(subscription.id),
-        trouble,
+        reportProblem,
         skipped: (stream) => options.count(subscription, stream, "skipped", 1),
         async pause(reason) {
           try {
@@ -115,12 +126,12 @@ export class Reading {
         logger,
       });
     } catch (error) {
-      trouble("", (error as Error).message);
+      reportProblem("", (error as Error).message);
     }
   }
 
-  report(): ReadingReport {
-    const { source, feed } = this.#troubles;
+  report(): SubscriptionReport {
+    const { source, feed } = this.#problems;
     const streams = this.#source?.streams() ?? [];
     return { id: this.subscription.id, streams, troubles: [...source.values(), ...feed.values()] };
   }
@@ -130,12 +141,12 @@ export class Reading {
     await this.#source?.stop();
   }
 
-  #note(troubles: Map<string, Trouble>, stream: string, message: string | undefined): void {
+  #note(problems: Map<string, StreamProblem>, stream: string, message: string | undefined): void {
     if (message === undefined) {
-      troubles.delete(stream);
+      problems.delete(stream);
       return;
     }
-    const sinceMs = troubles.get(stream)?.sinceMs ?? this.#clock.nowMs();
-    troubles.set(stream, { stream, message, sinceMs });
+    const sinceMs = problems.get(stream)?.sinceMs ?? this.#clock.nowMs();
+    problems.set(stream, { stream, message, sinceMs });
   }
 }

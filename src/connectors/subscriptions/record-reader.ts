@@ -3,8 +3,8 @@ import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
 import type { WayIn } from "#runtime/calls/ways-in";
 import type { SchemaView } from "#runtime/schema/index";
 import { handlerNotFound, IngressError, serviceNotFound } from "#runtime/submit/ingress-error";
-import { ANY, parseSink, type Sink } from "./sink.ts";
-import type { Poison, StreamRecord, Subscription } from "./source.ts";
+import { ANY_NAME, parseSink, type SubscriptionTarget } from "./sink.ts";
+import type { PoisonRecord, StreamRecord, Subscription } from "./source.ts";
 import { requestOfRecord, type SourceEntrance } from "./source-call.ts";
 
 /** Error messages are truncated, because they may quote the record. */
@@ -18,7 +18,7 @@ export interface ReaderOptions extends SourceEntrance {
 export class RecordReader {
   readonly #subscription: Subscription;
   readonly #wayIn: WayIn;
-  readonly #sink: Sink;
+  readonly #sink: SubscriptionTarget;
   readonly #options: ReaderOptions;
   readonly #handlers: HandlerCache;
 
@@ -31,17 +31,17 @@ export class RecordReader {
   }
 
   /**
-   * Returns the call for a record, or a `Poison` if the record itself is invalid.
+   * Returns the call for a record, or a `PoisonRecord` if the record itself is invalid.
    *
    * @throws Error while the sink is unusable, so that no record can become a call
    */
-  read(record: StreamRecord): InvocationRequest | Poison {
+  read(record: StreamRecord): InvocationRequest | PoisonRecord {
     const { id: subscriptionId, sinkType } = this.#subscription;
     const sinkEntry = sinkType === undefined ? undefined : this.#sinkEntry();
     try {
       const target = this.#targetOf(record);
       const entry = sinkEntry ?? this.#find(target);
-      const isChosen = this.#sink.service !== ANY;
+      const isChosen = this.#sink.service !== ANY_NAME;
       const call = { subscriptionId, wayIn: this.#wayIn, entry, record, isChosen };
       return requestOfRecord(call, this.#options);
     } catch (error) {
@@ -51,10 +51,10 @@ export class RecordReader {
     }
   }
 
-  #targetOf({ target = this.#sink }: StreamRecord): Sink {
+  #targetOf({ target = this.#sink }: StreamRecord): SubscriptionTarget {
     const { service, handler } = this.#sink;
-    const fitsService = service === ANY || service === target.service;
-    if (fitsService && (handler === ANY || handler === target.handler)) return target;
+    const fitsService = service === ANY_NAME || service === target.service;
+    if (fitsService && (handler === ANY_NAME || handler === target.handler)) return target;
     throw new IngressError(
       "INVALID_ARGUMENT",
       `the subscription may only call ${service}/${handler}, ` +
@@ -62,7 +62,7 @@ export class RecordReader {
     );
   }
 
-  #find({ service, handler }: Sink): HandlerEntry {
+  #find({ service, handler }: SubscriptionTarget): HandlerEntry {
     const found = this.#handlers.service(service);
     if (found === undefined) throw serviceNotFound(service);
     const entry = this.#handlers.handler(found, handler);

@@ -2,18 +2,22 @@ import type { ScheduledCall } from "#base/clock";
 import { revealedJson } from "#base/secret";
 import type { Conditions } from "#core/conditions/condition-table";
 import { serviceBucketOf } from "#core/model/index";
-import { Reading, type ReadingOptions, type ReadingReport } from "./reading.ts";
+import {
+  RunningSubscription,
+  type RunningSubscriptionOptions,
+  type SubscriptionReport,
+} from "./reading.ts";
 import type { SourceKind } from "./source.ts";
 import type { StoredSubscription, SubscriptionRegistry } from "./subscription-registry.ts";
 
 /** Interval for checking which partitions this node leads, and which subscriptions are stuck. */
-const LOOK_MS = 500;
+const RECONCILE_MS = 500;
 /** A problem that ends sooner, such as a reconnect, is not reported as a condition. */
 const STUCK_AFTER_MS = 10_000;
 /** Maximum number of subscriptions that a condition lists. */
 const NAMED_MAX = 3;
 
-export interface RunnerOptions extends ReadingOptions {
+export interface SubscriptionRunnerOptions extends RunningSubscriptionOptions {
   readonly registry: SubscriptionRegistry;
   readonly conditions: Conditions;
   kindOf(source: string): Promise<SourceKind>;
@@ -25,49 +29,52 @@ export interface RunnerOptions extends ReadingOptions {
  * Starts and stops the sources that this node has to read, by comparing the registry and partition
  * leadership with what is running. It stays idle until the first subscription is created.
  */
-export class Runner {
-  readonly #options: RunnerOptions;
+export class SubscriptionRunner {
+  readonly #options: SubscriptionRunnerOptions;
   /** The running subscriptions by id, each with the stored form that it was started from. */
-  readonly #readings = new Map<string, { readonly reading: Reading; readonly from: string }>();
+  readonly #readings = new Map<
+    string,
+    { readonly reading: RunningSubscription; readonly from: string }
+  >();
   /** Subscriptions that are being started or stopped. */
   readonly #changing = new Map<string, Promise<void>>();
   /** The latest epoch that this node has sent to each partition. */
-  readonly #told = new Map<number, number>();
-  #nextLook: ScheduledCall | undefined;
+  readonly #sentEpochs = new Map<number, number>();
+  #nextReconcile: ScheduledCall | undefined;
   #isClosed = false;
 
-  constructor(options: RunnerOptions) {
+  constructor(options: SubscriptionRunnerOptions) {
     this.#options = options;
   }
 
   start(): void {
-    this.#options.registry.onChange(() => this.#look());
-    this.#look();
+    this.#options.registry.onChange(() => this.#reconcile());
+    this.#reconcile();
   }
 
   /** Returns the subscriptions that this node reads, including those that it is still stopping. */
-  readings(): readonly Reading[] {
+  readings(): readonly RunningSubscription[] {
     return [...this.#readings.values()].map(({ reading }) => reading);
   }
 
-  reports(): readonly ReadingReport[] {
+  reports(): readonly SubscriptionReport[] {
     return this.readings().map((reading) => reading.report());
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#nextLook?.cancel();
+    this.#nextReconcile?.cancel();
     await Promise.all(this.#changing.values());
     await Promise.all(this.readings().map((reading) => reading.stop()));
     this.#readings.clear();
   }
 
-  #look(): void {
+  #reconcile(): void {
     const { registry, scheduler, partitions, logger } = this.#options;
     const { epoch, subscriptions } = registry.view();
     if (this.#isClosed || epoch === 0) return;
-    this.#nextLook?.cancel();
-    this.#nextLook = scheduler.after(LOOK_MS, () => this.#look());
+    this.#nextReconcile?.cancel();
+    this.#nextReconcile = scheduler.after(RECONCILE_MS, () => this.#reconcile());
     const led = new Set(partitions.ledIds());
     for (const id of new Set([...this.#readings.keys(), ...subscriptions.map(({ id }) => id)])) {
       if (this.#changing.has(id)) continue;
@@ -76,7 +83,7 @@ export class Runner {
         .finally(() => this.#changing.delete(id));
       this.#changing.set(id, adjusted);
     }
-    this.#tellPartitions(led);
+    this.#notifyPartitions(led);
     this.#reportConditions();
   }
 
@@ -85,21 +92,22 @@ export class Runner {
     const stored = options.registry.view().subscriptions.find((each) => each.id === id);
     const isActive = stored?.isPaused === false && !options.isHeld(stored);
     const kind = isActive ? await options.kindOf(stored.source) : undefined;
-    const isOurs = kind?.runsOn === "every-node" || (isActive && led.has(this.#homeOf(id)));
+    const isOurs =
+      kind?.runsOn === "every-node" || (isActive && led.has(this.#owningPartitionOf(id)));
     const from = isOurs ? revealedJson(stored) : undefined;
     const known = this.#readings.get(id);
     if (known?.from === from) return;
     await known?.reading.stop();
     this.#readings.delete(id);
     if (!stored || !kind || from === undefined || this.#isClosed) return;
-    this.#readings.set(id, { reading: new Reading(stored, kind, options), from });
+    this.#readings.set(id, { reading: new RunningSubscription(stored, kind, options), from });
   }
 
   /**
    * Returns the owning partition of a subscription. Its leader reads the source if only one node
    * may.
    */
-  #homeOf(id: string): number {
+  #owningPartitionOf(id: string): number {
     const ids = this.#options.partitions.ids();
     return ids[serviceBucketOf(id) % ids.length] as number;
   }
@@ -108,24 +116,24 @@ export class Runner {
    * Sends the list of subscriptions to the partitions that this node leads, so that they drop the
    * offsets of deleted or repositioned subscriptions.
    */
-  #tellPartitions(led: ReadonlySet<number>): void {
+  #notifyPartitions(led: ReadonlySet<number>): void {
     const { registry, partitions } = this.#options;
     const { epoch, subscriptions } = registry.view();
     for (const partitionId of led) {
-      if (this.#told.get(partitionId) === epoch) continue;
-      this.#told.set(partitionId, epoch);
+      if (this.#sentEpochs.get(partitionId) === epoch) continue;
+      this.#sentEpochs.set(partitionId, epoch);
       const producers = subscriptions.map(({ id, epoch }) => ({ subscriptionId: id, epoch }));
       partitions
         .request(partitionId, { kind: "list-producers", epoch, producers })
-        .catch(() => this.#told.delete(partitionId));
+        .catch(() => this.#sentEpochs.delete(partitionId));
     }
   }
 
   #reportConditions(): void {
     const { conditions, registry, clock } = this.#options;
     const reports = this.reports();
-    const stuck = reports.flatMap(({ id, troubles }) => {
-      const lasting = troubles.find(({ sinceMs }) => clock.nowMs() - sinceMs >= STUCK_AFTER_MS);
+    const stuck = reports.flatMap(({ id, troubles: problems }) => {
+      const lasting = problems.find(({ sinceMs }) => clock.nowMs() - sinceMs >= STUCK_AFTER_MS);
       return lasting === undefined ? [] : [`${id}: ${lasting.message}`];
     });
     for (const { id, pauseReason } of registry.view().subscriptions) {

@@ -5,9 +5,9 @@ import type { SchemaView } from "#runtime/schema/index";
 import { describeMissingScope, lacksScope } from "#runtime/schema/scope-rule";
 
 /** The wildcard for a service or handler name. */
-export const ANY = "*";
+export const ANY_NAME = "*";
 
-export interface Sink {
+export interface SubscriptionTarget {
   readonly service: string;
   readonly handler: string;
 }
@@ -19,7 +19,7 @@ export function invalidSubscription(reason: string): ServerError {
 }
 
 /** @throws ServerError `SUBSCRIPTION_INVALID` */
-export function parseSink(uri: string): Sink {
+export function parseSink(uri: string): SubscriptionTarget {
   const [, service, handler] = SINK.exec(uri) ?? [];
   if (service === undefined || handler === undefined) {
     throw invalidSubscription(`the sink '${uri}' must have the form service://<service>/<handler>`);
@@ -39,8 +39,9 @@ export function typeOfSink(
   namesTargets: boolean,
 ): ServiceType | undefined {
   const { service, handler } = parseSink(uri);
-  const isOpen = namesTargets && handler === ANY;
-  if (isOpen && (service === ANY || schema.serviceType(service) !== undefined)) return undefined;
+  const isOpen = namesTargets && handler === ANY_NAME;
+  if (isOpen && (service === ANY_NAME || schema.serviceType(service) !== undefined))
+    return undefined;
   const found = schema.resolveHandler(service, handler);
   // Only sources whose records can name a handler can also name a scope.
   if (found !== undefined && !namesTargets && lacksScope(schema, { service, scope: undefined })) {

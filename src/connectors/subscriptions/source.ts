@@ -8,7 +8,7 @@ import type { ErrorCode } from "#core/errors/index";
 import type { ServiceType } from "#core/model/index";
 import type { WayIn } from "#runtime/calls/ways-in";
 
-export type Options = Readonly<Record<string, string>>;
+export type SourceOptions = Readonly<Record<string, string>>;
 
 /** A subscription as the registry keeps it. */
 export interface Subscription {
@@ -35,7 +35,7 @@ export interface Subscription {
    * Identifies what the offsets belong to, such as a Kafka topic's id. Undefined until the source
    * has responded.
    */
-  readonly identity?: Options;
+  readonly identity?: SourceOptions;
   readonly isPaused: boolean;
   /** The reason for the pause, if the source paused the subscription. */
   readonly pauseReason: string | undefined;
@@ -48,7 +48,7 @@ export interface Subscription {
 export type NewSubscription = Pick<Subscription, "id" | "source" | "sink" | "options">;
 
 /** The validated source and options of a new subscription, in the form to store. */
-export interface Checked extends Pick<Subscription, "source" | "options"> {
+export interface CheckedSubscription extends Pick<Subscription, "source" | "options"> {
   /** Messages for the user who creates the subscription. They are not stored. */
   readonly notes?: readonly string[] | undefined;
 }
@@ -72,7 +72,8 @@ export interface SeekTarget {
  * A subscription's position in its source: the source's identity, and the start offset of each
  * stream.
  */
-export interface Placement extends Required<Pick<Subscription, "identity" | "startOffsets">> {
+export interface SubscriptionPosition
+  extends Required<Pick<Subscription, "identity" | "startOffsets">> {
   /**
    * The effect on earlier offsets:
    * - `kept`: they still count.
@@ -98,25 +99,29 @@ export interface SourceKind {
    *
    * @param format the format of the cluster
    */
-  check(wanted: NewSubscription, format: number): Promise<Checked>;
+  check(wanted: NewSubscription, format: number): Promise<CheckedSubscription>;
   /**
    * Returns the start position of a new subscription, or undefined if its first reader decides
    * that.
    */
-  begin?(subscription: NewSubscription): Promise<Placement | undefined>;
+  begin?(subscription: NewSubscription): Promise<SubscriptionPosition | undefined>;
   /**
    * Starts to read, and keeps trying until it is stopped. After a seek, the source is stopped and
    * started with the new generation; after a pause, it is stopped.
    */
-  start(subscription: Subscription, intake: Intake): RunningSource;
+  start(subscription: Subscription, intake: SourceContext): RunningSource;
   /**
    * Returns the position for the next generation. It covers all streams: those that the seek does
    * not move keep their offsets. The subscription is paused during the call. A source that cannot
    * seek omits this method.
    */
-  seek?(subscription: Subscription, target: SeekTarget, progress: Progress): Promise<Placement>;
+  seek?(
+    subscription: Subscription,
+    target: SeekTarget,
+    progress: ProgressQueries,
+  ): Promise<SubscriptionPosition>;
   /** Measures the lag while no node reads the source, such as during a pause. */
-  measure?(subscription: Subscription, progress: Progress): Promise<readonly StreamStatus[]>;
+  measure?(subscription: Subscription, progress: ProgressQueries): Promise<readonly StreamStatus[]>;
 }
 
 export interface RunningSource {
@@ -176,25 +181,25 @@ export interface StreamRecord {
 }
 
 /** A record that cannot become a call. */
-export interface Poison {
+export interface PoisonRecord {
   readonly offset: number;
   readonly code: ErrorCode;
   readonly message: string;
 }
 
 /** The position up to which a stream has been read. */
-export interface Place {
+export interface SourceStreamPosition {
   /** All records before this offset are durable, or were skipped. */
   readonly offset: number;
   /**
    * A fingerprint, of a few dozen characters, by which the source recognizes the last record before
    * `offset`.
    */
-  readonly landmark?: string | undefined;
+  readonly fingerprint?: string | undefined;
 }
 
 /** A stream's progress as recorded in the partitions' tables. A restore rolls it back. */
-export interface Standing {
+export interface StreamProgress {
   /**
    * The partitions have all records before this offset. Undefined if any partition has never seen
    * the stream.
@@ -203,12 +208,12 @@ export interface Standing {
   /** The highest offset among the records that have become calls. */
   readonly highestOffset: number | undefined;
   /** The distinct fingerprints of the last position that each partition has received. */
-  readonly landmarks: readonly string[];
+  readonly fingerprints: readonly string[];
 }
 
 /** Queries the partitions for the progress of a subscription's streams. */
-export interface Progress {
-  standing(stream: string): Promise<Standing>;
+export interface ProgressQueries {
+  standing(stream: string): Promise<StreamProgress>;
   /**
    * Returns the streams that the partitions have seen, or undefined if no leader's version can list
    * them.
@@ -222,10 +227,10 @@ export interface Progress {
  * The services that the node provides to a running source. Queries to partitions retry in the same
  * way as `deliver`.
  */
-export interface Intake extends Progress {
+export interface SourceContext extends ProgressQueries {
   /**
    * Turns records into calls, each at most once, no matter how often or from which node it is
-   * delivered. Resolves with undefined when all are durable. Resolves with a `Poison` when all
+   * delivered. Resolves with undefined when all are durable. Resolves with a `PoisonRecord` when all
    * records before the poison record are durable. Handle that record (dead letter, pause, or wait
    * and deliver it again) before you deliver later ones, since they make the partitions drop it.
    *
@@ -234,35 +239,35 @@ export interface Intake extends Progress {
    * is missing. It rejects only once `signal` is aborted, and the records may then be durable or
    * not.
    */
-  deliver(stream: string, records: readonly StreamRecord[]): Promise<Poison | undefined>;
+  deliver(stream: string, records: readonly StreamRecord[]): Promise<PoisonRecord | undefined>;
   /**
    * Returns the records that currently cannot become calls, so that the source can set many aside
    * in one step.
    */
-  findPoison(stream: string, records: readonly StreamRecord[]): Promise<readonly Poison[]>;
+  findPoison(stream: string, records: readonly StreamRecord[]): Promise<readonly PoisonRecord[]>;
   /**
    * Reports that the records before an offset are durable or were skipped. A source that retains
    * its records calls this when it starts a stream and every few seconds, which keeps `standing`
    * current.
    */
-  reached(stream: string, place: Place): void;
+  reached(stream: string, position: SourceStreamPosition): void;
   /**
    * Reports the final position of a stream that the source stops reading. Unlike `reached`, it
    * notifies the partitions immediately. Never rejects.
    */
-  leave(stream: string, place: Place): Promise<void>;
+  leave(stream: string, position: SourceStreamPosition): Promise<void>;
   /**
    * Stores a new position, unless another was stored since this source started. The source then
    * restarts on all nodes.
    */
-  settle(placement: Placement): Promise<void>;
+  settle(placement: SubscriptionPosition): Promise<void>;
   /** Returns whether any reachable node is reading streams of the subscription. */
   isBeingRead(): Promise<boolean>;
   /**
    * Reports the problem that blocks a stream, or the whole source if `stream` is "". An undefined
    * problem clears the report.
    */
-  trouble(stream: string, problem: string | undefined): void;
+  reportProblem(stream: string, problem: string | undefined): void;
   /** Counts a poison record that the source has set aside. */
   skipped(stream: string): void;
   /**

@@ -3,7 +3,7 @@ import type { Logger } from "#base/logger";
 import { changeSecrets } from "#base/secret-options";
 import { SecretEncryptor } from "#platform/documents/secret-keeper";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
-import { inherit } from "./after-restore.ts";
+import { inheritSubscription } from "./after-restore.ts";
 import type { Subscription } from "./source.ts";
 
 export interface StoredSubscription extends Subscription {
@@ -119,5 +119,5 @@ export class SubscriptionRegistry {
 function readDocument(written: WrittenDocument, own: string): SubscriptionDocument {
   const { epoch, subscriptions, fingerprint = own } = written;
   if (fingerprint === own) return { epoch, subscriptions };
-  return { epoch, subscriptions: subscriptions.map((each) => inherit(each, own)) };
+  return { epoch, subscriptions: subscriptions.map((each) => inheritSubscription(each, own)) };
 }

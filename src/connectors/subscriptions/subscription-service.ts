@@ -9,18 +9,18 @@ import { ServerError } from "#core/errors/index";
 import { formatResourceId, ULID_RANDOM_BYTES, ulidFromParts } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import type { SchemaView } from "#runtime/schema/index";
-import { GROUP } from "./after-restore.ts";
+import { GROUP_ID_OPTION } from "./after-restore.ts";
 import { type NodeReport, statusOf } from "./describe.ts";
-import { ANY, typeOfSink } from "./sink.ts";
+import { ANY_NAME, typeOfSink } from "./sink.ts";
 import type {
-  Checked,
-  Options,
-  Placement,
-  Progress,
+  CheckedSubscription,
+  ProgressQueries,
   SeekTarget,
   SourceKind,
+  SourceOptions,
   StreamStatus,
   Subscription,
+  SubscriptionPosition,
 } from "./source.ts";
 import type {
   StoredSubscription,
@@ -34,14 +34,14 @@ const SUBSCRIPTIONS_MAX = 1_000;
  * continues.
  */
 const STOP_WAIT_MS = 5_000;
-const STOP_LOOK_MS = 100;
+const STOP_POLL_MS = 100;
 /**
  * Timeout for measuring the lag of a source that no node reads, and how long the result is cached.
  */
 const MEASURE_WAIT_MS = 3_000;
 const MEASURE_KEPT_MS = 5_000;
 
-export interface ServiceOptions {
+export interface SubscriptionServiceOptions {
   readonly registry: SubscriptionRegistry;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -53,7 +53,7 @@ export interface ServiceOptions {
   kindOf(source: string): Promise<SourceKind>;
   /** Whether the subscription's sink is still paused after a restore of the cluster. */
   isHeld(subscription: Subscription): boolean;
-  progressOf(subscription: StoredSubscription): Progress;
+  progressOf(subscription: StoredSubscription): ProgressQueries;
   /** Collects the subscription reports of all reachable nodes. */
   reports(): Promise<readonly NodeReport[]>;
 }
@@ -63,7 +63,7 @@ export interface SubscriptionRequest {
   readonly source: string;
   /** If this is undefined, records may call any public handler. */
   readonly sink: string | undefined;
-  readonly options: Options;
+  readonly options: SourceOptions;
 }
 
 /**
@@ -71,10 +71,10 @@ export interface SubscriptionRequest {
  * status. Refusals are thrown as `ServerError`.
  */
 export class SubscriptionService {
-  readonly #options: ServiceOptions;
+  readonly #options: SubscriptionServiceOptions;
   readonly #measures = new Map<string, Promise<readonly StreamStatus[]>>();
 
-  constructor(options: ServiceOptions) {
+  constructor(options: SubscriptionServiceOptions) {
     this.#options = options;
   }
 
@@ -86,7 +86,9 @@ export class SubscriptionService {
     return find(await this.#options.registry.latest(), id);
   }
 
-  async create(request: SubscriptionRequest): Promise<Subscription & Pick<Checked, "notes">> {
+  async create(
+    request: SubscriptionRequest,
+  ): Promise<Subscription & Pick<CheckedSubscription, "notes">> {
     const { registry, clock, random, format, kindOf, schema } = this.#options;
     if (!allows(format(), "subscriptions")) {
       const text =
@@ -95,18 +97,19 @@ export class SubscriptionService {
     }
     const createdAtMs = clock.nowMs();
     const ulid = ulidFromParts(createdAtMs, random.nextBytes(ULID_RANDOM_BYTES));
-    const { id = formatResourceId("sub", ulid), sink = `service://${ANY}/${ANY}` } = request;
+    const { id = formatResourceId("sub", ulid), sink = `service://${ANY_NAME}/${ANY_NAME}` } =
+      request;
     const kind = await kindOf(request.source);
     const sinkType = typeOfSink(sink, await schema(), kind.namesTargets);
     const { source, options, notes } = await kind.check({ ...request, id, sink }, format());
-    const placed = await kind.begin?.({ id, source, sink, options });
+    const start = await kind.begin?.({ id, source, sink, options });
     const created = await registry.change((document) => {
-      requireRoom(document, { id, source }, kind);
+      requireCanAdd(document, { id, source }, kind);
       const epoch = this.#nextEpoch(document);
       const subscription: StoredSubscription = {
         ...{ id, source, sink, sinkType, options: guardOptions(options), createdAtMs, epoch },
         ...{ generation: 1, startOffsets: {}, soughtStreams: {} },
-        ...(placed && { startOffsets: placed.startOffsets, identity: placed.identity }),
+        ...(start && { startOffsets: start.startOffsets, identity: start.identity }),
         ...{ isPaused: false, pauseReason: undefined },
       };
       return { epoch, subscriptions: [...document.subscriptions, subscription] };
@@ -145,7 +148,7 @@ export class SubscriptionService {
     }
     // A change of the consumer group starts a new generation, because the other group's offsets do
     // not apply to this subscription.
-    const step = Number(options[GROUP] !== present.options[GROUP]);
+    const step = Number(options[GROUP_ID_OPTION] !== present.options[GROUP_ID_OPTION]);
     const changed = await this.#update(id, (latest) => {
       if (revealedJson(latest.options) === revealedJson(present.options)) {
         return { options: guardOptions(options), generation: latest.generation + step };
@@ -166,16 +169,16 @@ export class SubscriptionService {
    */
   halt(read: Subscription, reason: string): Promise<StoredSubscription> {
     return this.#update(read.id, (present) =>
-      hasSamePlace(present, read) ? { isPaused: true, pauseReason: reason } : {},
+      hasSamePosition(present, read) ? { isPaused: true, pauseReason: reason } : {},
     );
   }
 
   /** Stores the position that a source has found. If several nodes find one, the first wins. */
-  async settle(read: Subscription, { earlier, ...place }: Placement): Promise<void> {
+  async settle(read: Subscription, { earlier, ...position }: SubscriptionPosition): Promise<void> {
     await this.#update(read.id, (present, epoch) => {
-      if (present.isPaused || !hasSamePlace(present, read)) return {};
+      if (present.isPaused || !hasSamePosition(present, read)) return {};
       const generation = present.generation + Number(earlier !== "kept");
-      return { ...place, generation, ...(earlier === "void" && { epoch, soughtStreams: {} }) };
+      return { ...position, generation, ...(earlier === "void" && { epoch, soughtStreams: {} }) };
     });
   }
 
@@ -204,9 +207,9 @@ export class SubscriptionService {
     try {
       const paused = before.isPaused ? before : await this.pause(id);
       await this.#whenStopped(id);
-      const { earlier, ...place } = await kind.seek(paused, target, progressOf(paused));
+      const { earlier, ...position } = await kind.seek(paused, target, progressOf(paused));
       await this.#update(id, ({ generation: last, soughtStreams }, epoch) => {
-        const moved = { generation: last + 1, ...place };
+        const moved = { generation: last + 1, ...position };
         if (stream === undefined) return { ...moved, epoch, sinkType, soughtStreams: {} };
         if (earlier === "void") return { ...moved, epoch, soughtStreams: {} };
         // The other streams keep their offsets in the partitions, so that none of their records is
@@ -266,7 +269,7 @@ export class SubscriptionService {
     const { reports, scheduler, clock } = this.#options;
     const endMs = clock.monotonicMs() + STOP_WAIT_MS;
     while ((await reports()).some((report) => report.id === id) && clock.monotonicMs() < endMs) {
-      await sleep(scheduler, STOP_LOOK_MS);
+      await sleep(scheduler, STOP_POLL_MS);
     }
   }
 
@@ -301,11 +304,11 @@ function find({ subscriptions }: SubscriptionDocument, id: string): StoredSubscr
   throw new ServerError("SUBSCRIPTION_NOT_FOUND", text);
 }
 
-function hasSamePlace(one: Subscription, other: Subscription): boolean {
+function hasSamePosition(one: Subscription, other: Subscription): boolean {
   return one.generation === other.generation && isDeepStrictEqual(one.identity, other.identity);
 }
 
-function requireRoom(
+function requireCanAdd(
   { subscriptions }: SubscriptionDocument,
   { id, source }: Pick<Subscription, "id" | "source">,
   { runsOn }: SourceKind,

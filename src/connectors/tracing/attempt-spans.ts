@@ -15,10 +15,10 @@ import {
 } from "#core/model/index";
 import type { AttemptResult, AttemptTrace, BegunAttempt } from "#runtime/invoker/index";
 import { deriveSpanId, randomSpanId, randomTraceId } from "./ids.ts";
-import { messageOf, type Recorder } from "./recorder.ts";
+import { messageOf, type SpanRecorder } from "./recorder.ts";
 import {
   type Attributes,
-  clip,
+  clipUserText,
   type Span,
   type SpanEvent,
   spanOf,
@@ -38,7 +38,7 @@ interface OpenStep {
   readonly startMs: number;
 }
 
-export function traceAttempt(attempt: BegunAttempt, recorder: Recorder): AttemptTrace {
+export function traceAttempt(attempt: BegunAttempt, recorder: SpanRecorder): AttemptTrace {
   const { invocationId: id, input } = attempt;
   const traced = recorder.sampler.find(id, input);
   if (traced !== undefined) return new SampledAttempt(attempt, traced, recorder);
@@ -65,7 +65,7 @@ class SampledAttempt implements AttemptTrace {
   readonly context: string;
   readonly #invocationId: BegunAttempt["invocationId"];
   readonly #traced: TracedInvocation;
-  readonly #recorder: Recorder;
+  readonly #recorder: SpanRecorder;
   readonly #spanId: string;
   readonly #attributes: Attributes;
   /**
@@ -78,7 +78,7 @@ class SampledAttempt implements AttemptTrace {
   /** Steps without a result, by completion id. */
   readonly #steps = new Map<number, OpenStep>();
 
-  constructor(attempt: BegunAttempt, traced: TracedInvocation, recorder: Recorder) {
+  constructor(attempt: BegunAttempt, traced: TracedInvocation, recorder: SpanRecorder) {
     const { clock, random } = recorder;
     const { traceId, traceState: state } = traced;
     this.#invocationId = attempt.invocationId;
@@ -146,7 +146,7 @@ class SampledAttempt implements AttemptTrace {
     const isNamed = name !== "" && ["run", "sleep", "call", "send"].includes(kind);
     this.#addEvent("new_command", {
       "restate.journal.command.type": `Command/${commandTypeName(type)}`,
-      ...(isNamed && { "restate.journal.command.name": clip(name) }),
+      ...(isNamed && { "restate.journal.command.name": clipUserText(name) }),
     });
     if (kind === "run") this.#steps.set(completionIds[0] ?? 0, { name, startMs: this.#nowMs() });
     if (!("call" in command)) return event;
@@ -169,7 +169,7 @@ class SampledAttempt implements AttemptTrace {
     const step = this.#steps.get(completionId);
     if (step === undefined) return;
     this.#steps.delete(completionId);
-    const name = clip(step.name);
+    const name = clipUserText(step.name);
     this.#record({
       scope: "stet",
       name: name === "" ? "step" : `step ${name}`,

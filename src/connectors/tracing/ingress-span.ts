@@ -1,7 +1,7 @@
 import { formatTraceContext, isSampledIn, parseTraceContext } from "#core/model/index";
 import type { EnteringCall } from "#runtime/calls/call-tracer";
 import { randomSpanId, randomTraceId } from "./ids.ts";
-import type { Recorder } from "./recorder.ts";
+import type { SpanRecorder } from "./recorder.ts";
 import { attributesOf, titleOf } from "./span.ts";
 
 /**
@@ -9,7 +9,7 @@ import { attributesOf, titleOf } from "./span.ts";
  * span ends immediately, because a call may wait for days and its trace needs a root in the
  * meantime.
  */
-export function traceEntry(call: EnteringCall, recorder: Recorder): string | undefined {
+export function traceEntry(call: EnteringCall, recorder: SpanRecorder): string | undefined {
   const { id, target, traceParent, clientAddress } = call;
   const { sampler, random, clock } = recorder;
   if (!sampler.admits(id, traceParent)) {

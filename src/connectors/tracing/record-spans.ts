@@ -16,8 +16,8 @@ import {
 import { queueKindOf } from "#core/state-machine/index";
 import type { RecordTrace } from "#runtime/partition/partition-tracer";
 import { deriveSpanId } from "./ids.ts";
-import { messageOf, type Recorder } from "./recorder.ts";
-import { clip, type Span, spanOf, type TracedInvocation } from "./span.ts";
+import { messageOf, type SpanRecorder } from "./recorder.ts";
+import { clipUserText, type Span, spanOf, type TracedInvocation } from "./span.ts";
 
 /** Maps a notification type to the command that waits for it, and to the name of its span. */
 const WAITS: ReadonlyMap<number, { readonly type: number; readonly name: string }> = new Map([
@@ -43,11 +43,11 @@ interface Notified {
 }
 
 export class RecordSpans implements RecordTrace {
-  readonly #recorder: Recorder;
+  readonly #recorder: SpanRecorder;
   readonly #changes: Change[] = [];
   readonly #notified: Notified[] = [];
 
-  constructor(recorder: Recorder) {
+  constructor(recorder: SpanRecorder) {
     this.#recorder = recorder;
   }
 
@@ -151,7 +151,7 @@ function endSpan(
   traced: TracedInvocation,
   result: InvocationResult,
   timeMs: number,
-  recorder: Recorder,
+  recorder: SpanRecorder,
 ): Span {
   const own = {
     scope: "services",
@@ -194,6 +194,6 @@ function commandSpan(
     spanId: deriveSpanId(`${traced.startId} entry`, index),
     startMs: command.appendedAtMs,
     endMs: Math.max(command.appendedAtMs, entry.appendedAtMs),
-    attributes: name === "" ? {} : { "restate.journal.command.name": clip(name) },
+    attributes: name === "" ? {} : { "restate.journal.command.name": clipUserText(name) },
   });
 }

@@ -2,10 +2,10 @@ import type { Clock } from "#base/clock";
 import type { Random } from "#base/random";
 import type { Failure } from "#core/model/index";
 import type { Sampler } from "./sampler.ts";
-import { clip, type Span } from "./span.ts";
+import { clipUserText, type Span } from "./span.ts";
 
 /** The dependencies that all creators of spans share. */
-export interface Recorder {
+export interface SpanRecorder {
   readonly sampler: Sampler;
   readonly clock: Clock;
   readonly random: Random;
@@ -15,6 +15,6 @@ export interface Recorder {
 }
 
 /** Returns the text with which a span describes a failure. */
-export function messageOf({ code, message }: Failure, { hidesMessages }: Recorder): string {
-  return hidesMessages ? `error ${code}` : clip(message);
+export function messageOf({ code, message }: Failure, { hidesMessages }: SpanRecorder): string {
+  return hidesMessages ? `error ${code}` : clipUserText(message);
 }

@@ -16,7 +16,7 @@ export interface Sampling {
 }
 
 /** The fields of an invocation that determine its trace. */
-export type Origin = Pick<InvocationMetadata, "target" | "traceParent" | "createdAtMs"> & {
+export type TraceOrigin = Pick<InvocationMetadata, "target" | "traceParent" | "createdAtMs"> & {
   readonly invokedBy?: InvocationMetadata["invokedBy"] | undefined;
 };
 
@@ -41,7 +41,7 @@ export class Sampler {
   }
 
   /** Returns the trace of a stored invocation, or undefined if it is not sampled. */
-  find(id: InvocationId, origin: Origin): TracedInvocation | undefined {
+  find(id: InvocationId, origin: TraceOrigin): TracedInvocation | undefined {
     const { traceParent, target, createdAtMs } = origin;
     if (!this.#isSampled(id, origin)) return undefined;
     const context = traceParent === undefined ? undefined : parseTraceContext(traceParent);
@@ -56,7 +56,7 @@ export class Sampler {
     };
   }
 
-  #isSampled(id: InvocationId, { traceParent, invokedBy }: Origin): boolean {
+  #isSampled(id: InvocationId, { traceParent, invokedBy }: TraceOrigin): boolean {
     if (traceParent !== undefined) return isSampledIn(traceParent);
     // A call from a traced handler would have a context, so this one is not sampled. Calls without
     // any parent, as from schedules, are sampled by id.

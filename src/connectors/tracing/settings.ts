@@ -3,10 +3,16 @@
  * environment variables.
  */
 import type { Sampling } from "./sampler.ts";
-import { decodePercents, type Environment, isHeader, Variables, type Warn } from "./variables.ts";
+import {
+  decodePercents,
+  type Environment,
+  isHeader,
+  OtelVariables,
+  type Warn,
+} from "./variables.ts";
 
 /** The tracing settings from the node's configuration. */
-export interface GivenSettings {
+export interface ConfiguredTracing {
   readonly endpoint: string | undefined;
   readonly headers: Readonly<Record<string, string>>;
   readonly sampleRatio: number | undefined;
@@ -69,11 +75,11 @@ function option(name: string): readonly [string, string] {
  * @throws TracingSettingError
  */
 export function readSettings(
-  given: GivenSettings,
+  given: ConfiguredTracing,
   environment: Environment,
   warn: Warn,
 ): TracingSettings {
-  const variables = new Variables(environment, warn);
+  const variables = new OtelVariables(environment, warn);
   // The node has already acted on values that turn tracing off. Read these only to warn about
   // invalid values.
   variables.isTrue("OTEL_SDK_DISABLED");
@@ -131,7 +137,7 @@ function parseEndpoint(endpoint: string): Pick<CollectorSettings, "protocol" | "
   return { protocol: words.includes("json") ? "http/json" : "http/protobuf", url };
 }
 
-function addressOfVariables(variables: Variables): Pick<CollectorSettings, "protocol" | "url"> {
+function addressOfVariables(variables: OtelVariables): Pick<CollectorSettings, "protocol" | "url"> {
   const protocol = variables.oneOf(option("PROTOCOL"), PROTOCOLS) ?? "http/protobuf";
   const [ofTraces, ofAll] = option("ENDPOINT");
   const name = variables.text(ofTraces) === undefined ? ofAll : ofTraces;
@@ -167,7 +173,7 @@ function headersOf(given: Readonly<Record<string, string>>, url: URL): Record<st
   return headers;
 }
 
-function samplingOfVariables(variables: Variables): Sampling {
+function samplingOfVariables(variables: OtelVariables): Sampling {
   const plain = ["always_on", "always_off", "traceidratio"];
   const names = [...plain, ...plain.map((name) => `parentbased_${name}`)];
   const sampler = variables.oneOf("OTEL_TRACES_SAMPLER", names) ?? "parentbased_always_on";

@@ -55,7 +55,7 @@ export interface TracedInvocation {
 const TEXT_LENGTH_MAX = 1_000;
 
 /** Prepares user text for a span: hides signed tokens, truncates it, and makes it valid UTF-8. */
-export function clip(given: string): string {
+export function clipUserText(given: string): string {
   const text = hideSignedTokens(given);
   // Copy the text, because a slice would keep all of a long string alive in the queue.
   return text.length <= TEXT_LENGTH_MAX
@@ -72,7 +72,7 @@ export function attributesOf(id: InvocationId, target: InvocationTarget): Attrib
     "rpc.service": target.service,
     "rpc.method": target.handler,
     "restate.invocation.id": id,
-    "restate.invocation.target": clip(formatTarget(target)),
+    "restate.invocation.target": clipUserText(formatTarget(target)),
   };
 }
 

@@ -14,9 +14,9 @@ import { type ExportCounters, ExportQueue } from "./export-queue.ts";
 import { traceEntry } from "./ingress-span.ts";
 import { createCodec } from "./otlp.ts";
 import { RecordSpans } from "./record-spans.ts";
-import type { Recorder } from "./recorder.ts";
+import type { SpanRecorder } from "./recorder.ts";
 import { Sampler } from "./sampler.ts";
-import { type GivenSettings, readSettings } from "./settings.ts";
+import { type ConfiguredTracing, readSettings } from "./settings.ts";
 
 export interface Tracer extends CallTracer, AttemptTracer, PartitionTracer {
   /** Returns the trace id of an invocation, or undefined if it is not sampled. */
@@ -26,7 +26,7 @@ export interface Tracer extends CallTracer, AttemptTracer, PartitionTracer {
 }
 
 export interface TracerOptions {
-  readonly settings: GivenSettings;
+  readonly settings: ConfiguredTracing;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly route: OutboundRules;
   readonly node: { readonly instance: string; readonly version: string };
@@ -66,7 +66,7 @@ export async function openTracer(options: TracerOptions): Promise<Tracer> {
     },
   });
   const sampler = new Sampler(settings.sampling);
-  const record: Recorder["record"] = (span) => queue.add(span);
+  const record: SpanRecorder["record"] = (span) => queue.add(span);
   const recorder = { sampler, clock, random, hidesMessages, record };
   logger.info("Exporting traces", { collector: url.origin, protocol, ...settings.sampling });
   return {

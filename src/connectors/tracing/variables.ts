@@ -16,7 +16,7 @@ type Names = string | readonly string[];
 const NUMBER_MAX = 2 ** 31 - 1;
 const PAIRS = "a list such as name=value,other=percent%20encoded";
 
-export class Variables {
+export class OtelVariables {
   readonly #environment: Environment;
   readonly #warn: Warn;
 

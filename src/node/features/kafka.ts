@@ -4,7 +4,7 @@
  */
 import { systemScheduler } from "#async/timers";
 import { systemClock } from "#cluster";
-import type { Sender } from "#connectors/kafka/client/sender";
+import type { ProducerPool } from "#connectors/kafka/client/sender";
 import { KafkaClusters, type KafkaSender } from "#connectors/kafka/index";
 import type { SourceKind } from "#connectors/subscriptions/source";
 import { outboundOptions } from "#platform/config/outbound-options";
@@ -41,12 +41,12 @@ export async function openKafka(parts: NodeParts) {
     const { kafka = { clock: systemClock, scheduler: systemScheduler } } = world;
     return { ...outboundOptions(configuration, environment), aws, world: kafka };
   };
-  let loaded: Promise<Sender> | undefined;
+  let loaded: Promise<ProducerPool> | undefined;
   const send: KafkaSender["send"] = async (name, topic, messages) => {
     await knows(name);
     const target = clusters.require(name);
     loaded ??= import("#connectors/kafka/client/sender").then(
-      async ({ Sender }) => new Sender(await outbound()),
+      async ({ Sender: ProducerPool }) => new ProducerPool(await outbound()),
     );
     await (await loaded).send(target, topic, messages);
   };

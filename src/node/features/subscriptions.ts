@@ -3,15 +3,15 @@ import { assertPresent } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
 import type { NodeReport } from "#connectors/subscriptions/describe";
-import { type Partitions, ProducerLink } from "#connectors/subscriptions/producer-link";
-import type { ReadingReport } from "#connectors/subscriptions/reading";
-import { Runner } from "#connectors/subscriptions/runner";
+import { type PartitionAccess, ProducerLink } from "#connectors/subscriptions/producer-link";
+import type { SubscriptionReport } from "#connectors/subscriptions/reading";
+import { SubscriptionRunner } from "#connectors/subscriptions/runner";
 import { invalidSubscription, parseSink } from "#connectors/subscriptions/sink";
 import type { SourceKind, Subscription } from "#connectors/subscriptions/source";
 import { SubscriptionRegistry } from "#connectors/subscriptions/subscription-registry";
 import {
-  type ServiceOptions,
   SubscriptionService,
+  type SubscriptionServiceOptions,
 } from "#connectors/subscriptions/subscription-service";
 import type { NodeParts } from "../feature.ts";
 import { countRecords, observeReadings } from "../metrics/subscription-metrics.ts";
@@ -52,7 +52,7 @@ export async function openSubscriptions(parts: NodeParts & { kafka: NodeKafka })
     progressOf: (subscription) => new ProducerLink(subscription, partitions),
     reports: () => askNodes(cluster),
   });
-  const runner = new Runner({
+  const runner = new SubscriptionRunner({
     ...shared,
     logger,
     conditions,
@@ -88,7 +88,7 @@ export async function openSubscriptions(parts: NodeParts & { kafka: NodeKafka })
   };
 }
 
-function kindFinder(kinds: SourceKinds): ServiceOptions["kindOf"] {
+function kindFinder(kinds: SourceKinds): SubscriptionServiceOptions["kindOf"] {
   const loaded = new Map<string, Promise<SourceKind>>();
   return async (source) => {
     const scheme = source.slice(0, Math.max(0, source.indexOf("://")));
@@ -104,7 +104,7 @@ function kindFinder(kinds: SourceKinds): ServiceOptions["kindOf"] {
   };
 }
 
-function partitionsOf({ cluster, host, admission }: NodeParts): Partitions {
+function partitionsOf({ cluster, host, admission }: NodeParts): PartitionAccess {
   return {
     ids: () => host.allPartitionIds,
     ledIds: () => [...host.leaderStatistics().keys()],
@@ -128,7 +128,7 @@ async function askNodes({ membership, calls }: Cluster): Promise<readonly NodeRe
     if (!isAlive) return [];
     const target = { nodeId, service: REPORT_SERVICE } as const;
     const answer = await calls.call(target, new Uint8Array(), { timeoutMs: REPORT_TIMEOUT_MS });
-    return decodeJson<ReadingReport[]>(answer).map((report) => ({ ...report, node: nodeId }));
+    return decodeJson<SubscriptionReport[]>(answer).map((report) => ({ ...report, node: nodeId }));
   });
   return (await Promise.allSettled(asked)).flatMap((each) => ("value" in each ? each.value : []));
 }

@@ -1,5 +1,8 @@
 /** Connects subscriptions to the metrics of the node. */
-import type { Reading, ReadingOptions } from "#connectors/subscriptions/reading";
+import type {
+  RunningSubscription,
+  RunningSubscriptionOptions,
+} from "#connectors/subscriptions/reading";
 import type { StreamStatus, Subscription } from "#connectors/subscriptions/source";
 import type { Metrics } from "#platform/telemetry/index";
 
@@ -14,7 +17,7 @@ const byStream: Labels = ({ id }, stream) => [id, stream];
 const byTopic: Labels = ({ id, source }, stream) =>
   source.startsWith("kafka:") ? [id, source.slice(source.lastIndexOf("/") + 1), stream] : undefined;
 
-export function countRecords({ subscriptions }: Metrics): ReadingOptions["count"] {
+export function countRecords({ subscriptions }: Metrics): RunningSubscriptionOptions["count"] {
   return (subscription, stream, outcome, count) => {
     subscriptions.records.with(subscription.id, stream, outcome).add(count);
     const labels = outcome === "called" ? byTopic(subscription, stream) : undefined;
@@ -22,7 +25,10 @@ export function countRecords({ subscriptions }: Metrics): ReadingOptions["count"
   };
 }
 
-export function observeReadings({ subscriptions }: Metrics, readings: () => readonly Reading[]) {
+export function observeReadings(
+  { subscriptions }: Metrics,
+  readings: () => readonly RunningSubscription[],
+) {
   const read = (labelsOf: Labels, field: keyof StreamStatus & ("lag" | "refused")) => () =>
     readings().flatMap((reading) =>
       reading.report().streams.flatMap(({ stream, [field]: value }) => {

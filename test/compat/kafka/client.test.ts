@@ -5,8 +5,8 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { Producer, stringSerializers } from "@platformatic/kafka";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { Sender } from "#connectors/kafka/client/sender";
-import type { KafkaMessage, Properties } from "#connectors/kafka/index";
+import { ProducerPool } from "#connectors/kafka/client/sender";
+import type { KafkaMessage, KafkaProperties } from "#connectors/kafka/index";
 import type { AwsHost } from "#platform/aws/index";
 import { AddressRules, ProxyRules, proxySettingsOf } from "#platform/outbound/index";
 import { REAL_TIME, startBroker, type TestBroker } from "./broker.ts";
@@ -21,7 +21,7 @@ afterAll(() => broker?.stop());
 
 interface Sending {
   readonly port?: keyof BrokerAddresses;
-  readonly properties?: Properties;
+  readonly properties?: KafkaProperties;
   readonly topic?: string;
   readonly messages?: readonly KafkaMessage[];
   readonly forbidden?: readonly string[];
@@ -29,7 +29,7 @@ interface Sending {
 
 async function send(sending: Sending): Promise<void> {
   const { port = "plain", topic = "any", messages = [{ value: "v" }], forbidden = [] } = sending;
-  const sender = new Sender({
+  const sender = new ProducerPool({
     addresses: new AddressRules({ forbidden }),
     proxies: new ProxyRules(proxySettingsOf({})),
     trustSystem: () => undefined,
@@ -49,7 +49,7 @@ const SASL = { "security.protocol": "SASL_PLAINTEXT", ...LOGIN };
 const SASL_SSL = { "security.protocol": "SASL_SSL", ...CA };
 const SSL = { "security.protocol": "ssl", ...CA };
 
-test.each<[string, keyof BrokerAddresses, Properties]>([
+test.each<[string, keyof BrokerAddresses, KafkaProperties]>([
   ["PLAIN over TLS", "saslTls", { ...SASL_SSL, ...LOGIN, "sasl.mechanisms": "PLAIN" }],
   ["SCRAM-SHA-256", "sasl", { ...SASL, "sasl.mechanism": "SCRAM-SHA-256" }],
   ["SCRAM-SHA-512", "saslTls", { ...SASL_SSL, ...LOGIN, "sasl.mechanism": "SCRAM-SHA-512" }],

@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { assertPresent } from "#base/assert";
-import type { KafkaMessage, Properties } from "#connectors/kafka/index";
+import type { KafkaMessage, KafkaProperties } from "#connectors/kafka/index";
 import { NodeProcess } from "#fixtures/node-process";
 import { StetProcess } from "#fixtures/stet-process";
 import { HANDLERS, type Sent, serveWays } from "../../integration/ways-in/handlers.ts";
@@ -93,7 +93,7 @@ afterAll(async () => {
 
 async function subscribe(
   topic: string,
-  options: Properties = EARLIEST,
+  options: KafkaProperties = EARLIEST,
   sink = "Keyed/take",
   cluster = "c",
 ) {
@@ -395,7 +395,7 @@ test("the official command manages clusters and subscriptions; secrets stay", as
   );
   await expectValues(["a"]);
   await official("kc edit c");
-  const { properties } = await ask<{ properties: Properties }>("GET /kafka-clusters/secured");
+  const { properties } = await ask<{ properties: KafkaProperties }>("GET /kafka-clusters/secured");
   const changes = { "sasl.mechanism": "SCRAM-SHA-512" };
   await ask("PATCH /kafka-clusters/secured", { properties: { ...properties, ...changes } });
   // Needs a new connection, with the password that the change has kept.

@@ -10,7 +10,7 @@ import {
   FeedPartitions,
   type FeedPartitionsOptions,
 } from "#connectors/change-feed/feed-partitions";
-import { DEFAULT_CHOICES } from "#connectors/change-feed/settings";
+import { DEFAULT_FEED_SETTINGS } from "#connectors/change-feed/settings";
 import { NEWEST_FORMAT } from "#core/records/formats";
 import type { ChangeLogRequest } from "#core/state-machine/index";
 import { PARTITION_ID, repliesOf, TestPartition } from "#fixtures/partition";
@@ -22,7 +22,11 @@ import { MemoryDocuments } from "../admin/admin-harness.ts";
 import { readParquet } from "./feed-clients.ts";
 
 const DAY_MS = 24 * 60 * 60_000;
-const DOCUMENT = { version: 1, revision: 1, settings: { ...DEFAULT_CHOICES, feedId: 7 } } as const;
+const DOCUMENT = {
+  version: 1,
+  revision: 1,
+  settings: { ...DEFAULT_FEED_SETTINGS, feedId: 7 },
+} as const;
 
 let folder: string;
 let partition: TestPartition;

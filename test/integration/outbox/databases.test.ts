@@ -57,7 +57,7 @@ function startReader(source: string) {
     signal: stopping.signal,
     standing: async () => ({}),
     deliver: async (_stream: string, more: StreamRecord[]) => void records.push(...more),
-    trouble: (_stream: string, problem?: string) => problem && problems.push(problem),
+    reportProblem: (_stream: string, problem?: string) => problem && problems.push(problem),
     skipped: () => undefined,
   };
   const kind = outboxKind({ network, scheduler, clock: systemClock, rowBytesMax: 1_000 });

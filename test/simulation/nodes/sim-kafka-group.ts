@@ -1,7 +1,7 @@
 /** The coordinator of one consumer group. Answers are as those of `SimBroker`. */
 import type { ScheduledCall } from "#base/clock";
 import type { Request } from "#connectors/kafka/client/wire";
-import type { Commit } from "#connectors/kafka/consumer/group";
+import type { OffsetCommit } from "#connectors/kafka/consumer/group";
 import type { SimWorld } from "../sim-world.ts";
 
 /** A request without the id of its group. */
@@ -18,7 +18,7 @@ interface Member {
 
 export class SimGroup {
   /** By topic and partition; tools of operators may change them. */
-  readonly offsets = new Map<string, Map<number, Commit>>();
+  readonly offsets = new Map<string, Map<number, OffsetCommit>>();
   readonly #world: SimWorld;
   readonly #members = new Map<string, Member>();
   #generation = 0;
@@ -79,7 +79,7 @@ export class SimGroup {
   }
 
   set(topic: string, partition: number, offset: number, metadata = ""): void {
-    const commits = this.offsets.get(topic) ?? new Map<number, Commit>();
+    const commits = this.offsets.get(topic) ?? new Map<number, OffsetCommit>();
     this.offsets.set(topic, commits.set(partition, { offset, metadata }));
   }
 

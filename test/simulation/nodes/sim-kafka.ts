@@ -5,11 +5,16 @@ import {
   protocolErrors,
   ResponseError,
 } from "@platformatic/kafka";
-import { NO_ID } from "#connectors/kafka/client/brokers";
+import { NO_TOPIC_ID } from "#connectors/kafka/client/brokers";
 import { FETCH_SINCE } from "#connectors/kafka/client/fetch-answer";
 import { EARLIEST, LATEST } from "#connectors/kafka/client/offsets";
-import type { Address, Request, RequestName, Wire } from "#connectors/kafka/client/wire";
-import type { KafkaWorld } from "#connectors/kafka/index";
+import type {
+  BrokerAddress,
+  BrokerTransport,
+  Request,
+  RequestName,
+} from "#connectors/kafka/client/wire";
+import type { KafkaEnvironment } from "#connectors/kafka/index";
 import type { SimRandom } from "../sim-random.ts";
 import type { SimProcess, SimWorld } from "../sim-world.ts";
 import { SimGroup } from "./sim-kafka-group.ts";
@@ -146,7 +151,9 @@ export class SimBroker {
     return {
       clusterId: this.host,
       brokers: [{ nodeId: 1, host: this.host, port: 9092 }],
-      topics: topic ? [{ errorCode: 0, topicId: this.hasIds ? topic.id : NO_ID, partitions }] : [],
+      topics: topic
+        ? [{ errorCode: 0, topicId: this.hasIds ? topic.id : NO_TOPIC_ID, partitions }]
+        : [],
     };
   }
 
@@ -215,16 +222,16 @@ export class SimKafka {
   }
 
   /** For one run of a node. */
-  worldOf(process: SimProcess): KafkaWorld {
+  worldOf(process: SimProcess): KafkaEnvironment {
     const { clock, scheduler } = process;
     return { clock, scheduler, openWire: () => this.#wireOf(process) };
   }
 
-  #wireOf(process: SimProcess): Wire {
+  #wireOf(process: SimProcess): BrokerTransport {
     const waiting = new Set<(error: Error) => void>();
     let isClosed = false;
     const delayMs = () => this.#random.between(1, 40) / 10;
-    const ask = ({ host }: Address, name: RequestName, request: unknown) => {
+    const ask = ({ host }: BrokerAddress, name: RequestName, request: unknown) => {
       const { promise, resolve, reject } = Promise.withResolvers<never>();
       if (isClosed) return Promise.reject(new Error("The client is closed"));
       waiting.add(reject);

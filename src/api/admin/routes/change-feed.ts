@@ -2,7 +2,7 @@ import { z } from "zod";
 import type { ChangeFeed } from "#connectors/change-feed/change-feed";
 import { printEvent } from "#connectors/change-feed/feed-event";
 import type { FeedReader } from "#connectors/change-feed/feed-reader";
-import type { FeedChoices } from "#connectors/change-feed/settings";
+import type { FeedUserSettings } from "#connectors/change-feed/settings";
 import type { PageEnd } from "#core/api-types/change-feed";
 import { ServerError } from "#core/errors/index";
 import { STORE_URLS } from "#platform/config/index";
@@ -123,7 +123,7 @@ const enable = route({
       .filter(([, value]) => value !== undefined)
       .map(([name, value]) => [name, value ?? undefined]);
     const feed = await changeFeed();
-    await feed.enable(Object.fromEntries(given) as Partial<FeedChoices>);
+    await feed.enable(Object.fromEntries(given) as Partial<FeedUserSettings>);
     return { status: 200, json: await feed.status() };
   },
 });

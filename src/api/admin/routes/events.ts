@@ -4,11 +4,11 @@ import { z } from "zod";
 import { formatDuration } from "#base/duration";
 import {
   type ChangedDestination,
-  type Destination,
+  type EventDestination,
   type EventService,
   findHeaderProblem,
   findSecretProblem,
-  type StoredRule,
+  type StoredEventRule,
   validSecrets,
 } from "#connectors/events/index";
 import type {
@@ -92,7 +92,7 @@ function newName({ name = "" }: Readonly<Record<string, string>>): string {
 }
 
 function destinationBody(
-  destination: Destination,
+  destination: EventDestination,
   eventService: EventService,
   nowMs: number,
 ): DestinationReply {
@@ -274,10 +274,10 @@ const FLAGS = {
   paused: "onPaused",
   promoted: "onPromoted",
   "rolled-back": "onRolledBack",
-} as const satisfies Record<string, keyof StoredRule>;
+} as const satisfies Record<string, keyof StoredEventRule>;
 const OCCASIONS = Object.keys(FLAGS) as (keyof typeof FLAGS)[];
 
-function ruleBody(rule: StoredRule): EventRule {
+function ruleBody(rule: StoredEventRule): EventRule {
   const { name, destination, service = "*", handler = "*" } = rule;
   const on = OCCASIONS.filter((each) => rule[FLAGS[each]]);
   return { name, destination, service, handler, on, include_result: rule.includesResult };

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { maskSecrets } from "#base/secret-options";
 import { isSegment } from "#base/url-path";
 import type { KafkaClusters } from "#connectors/kafka/index";
-import { findIneffective, type GuardedCluster } from "#connectors/kafka/index";
+import { findIneffectiveProperties, type GuardedKafkaCluster } from "#connectors/kafka/index";
 import { subscriptionBody } from "#connectors/subscriptions/describe";
 import { AdminError } from "../admin-error.ts";
 import { routeWith } from "../route.ts";
@@ -29,9 +29,9 @@ const name = z
   .regex(/^[\w.~-]{1,253}$/, "the name must be a valid host name, such as my-cluster")
   .refine(isSegment, "no URL could name it to change or remove it");
 
-function clusterBody({ name, properties, createdAtMs, isConfigured }: GuardedCluster) {
+function clusterBody({ name, properties, createdAtMs, isConfigured }: GuardedKafkaCluster) {
   const shown = maskSecrets(properties);
-  const notes = [...(isConfigured ? [CONFIGURED] : []), ...findIneffective(shown)];
+  const notes = [...(isConfigured ? [CONFIGURED] : []), ...findIneffectiveProperties(shown)];
   return {
     name,
     properties: shown,

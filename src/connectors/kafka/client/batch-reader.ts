@@ -1,7 +1,7 @@
 /** Reads fetched batches a slice at a time, without the records of aborted transactions. */
 import { IS_COMPRESSED, IS_CONTROL, IS_TRANSACTIONAL, Reader } from "@platformatic/kafka";
 import { DECOMPRESSORS } from "./decompress.ts";
-import type { FetchedPart } from "./fetch-answer.ts";
+import type { PartitionFetchResponse } from "./fetch-answer.ts";
 
 /** A slice ends once its weight reaches this, which bounds the time that it takes to read. */
 export const SLICE_BYTES = 1024 * 1024;
@@ -28,7 +28,7 @@ export interface KafkaRecord {
   readonly headers: readonly (readonly [name: Buffer | null, value: Buffer | null])[];
 }
 
-export interface Slice {
+export interface RecordSlice {
   readonly records: readonly KafkaRecord[];
   /** The offset after these records and any that were skipped. */
   readonly nextOffset: number;
@@ -62,7 +62,7 @@ interface OpenBatch {
 export class BatchReader {
   readonly #bytesMax: number;
   /** The aborted transactions that have not been reached yet, with the earliest last. */
-  readonly #aborted: FetchedPart["aborted"][number][];
+  readonly #aborted: PartitionFetchResponse["aborted"][number][];
   readonly #aborting = new Set<bigint>();
   #rest: Buffer;
   #open: OpenBatch | undefined;
@@ -72,7 +72,7 @@ export class BatchReader {
    * @param from the first offset to return; the first batch may begin before it
    * @param bytesMax the maximum size of one decompressed batch
    */
-  constructor({ batches, aborted }: FetchedPart, from: number, bytesMax: number) {
+  constructor({ batches, aborted }: PartitionFetchResponse, from: number, bytesMax: number) {
     this.#rest = batches;
     this.#aborted = aborted.toSorted((a, b) => b.firstOffset - a.firstOffset);
     this.#nextOffset = from;
@@ -92,7 +92,7 @@ export class BatchReader {
   }
 
   /** @throws UnreadableBatchError */
-  async next(): Promise<Slice> {
+  async next(): Promise<RecordSlice> {
     const records: KafkaRecord[] = [];
     const [opensBatches, from] = [!this.isInBatch, this.#nextOffset];
     let bytes = 0;

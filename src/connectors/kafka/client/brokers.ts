@@ -1,31 +1,31 @@
 import * as kafka from "@platformatic/kafka";
 import {
-  type Address,
-  type KafkaWorld,
+  type BrokerAddress,
+  type BrokerTransport,
+  type BrokerTransportSettings,
+  type KafkaEnvironment,
   nameOf,
   type Request,
   type RequestName,
   type Response,
-  SocketWire,
-  type Wire,
-  type WireSettings,
+  SocketBrokerTransport,
 } from "./wire.ts";
 
 /** The id of every topic before Kafka 2.8. */
-export const NO_ID = "00000000-0000-0000-0000-000000000000";
+export const NO_TOPIC_ID = "00000000-0000-0000-0000-000000000000";
 
-export interface BrokerSettings extends WireSettings {
-  readonly bootstrap: readonly Address[];
-  readonly world: KafkaWorld;
+export interface BrokerSettings extends BrokerTransportSettings {
+  readonly bootstrap: readonly BrokerAddress[];
+  readonly world: KafkaEnvironment;
 }
 
-export interface Topic {
+export interface TopicMetadata {
   readonly name: string;
-  /** Distinguishes the topic from an earlier one with the same name, unless it is `NO_ID`. */
+  /** Distinguishes the topic from an earlier one with the same name, unless it is `NO_TOPIC_ID`. */
   readonly id: string;
   readonly clusterId: string;
   /** The leader of each partition, or undefined while a partition has none. */
-  readonly leaders: readonly (Address | undefined)[];
+  readonly leaders: readonly (BrokerAddress | undefined)[];
 }
 
 export class UnknownTopicError extends Error {
@@ -39,22 +39,22 @@ export class UnknownTopicError extends Error {
 
 /** Sends requests to the brokers of one cluster, in the newest version that both sides support. */
 export class Brokers {
-  readonly world: KafkaWorld;
+  readonly world: KafkaEnvironment;
   readonly #settings: BrokerSettings;
-  readonly #wire: Wire;
+  readonly #wire: BrokerTransport;
   /** The brokers to query for metadata. The one that responded last is first. */
-  #contacts: readonly Address[];
+  #contacts: readonly BrokerAddress[];
 
   constructor(settings: BrokerSettings) {
     this.world = settings.world;
     this.#settings = settings;
-    this.#wire = settings.world.openWire?.(settings) ?? new SocketWire(settings);
+    this.#wire = settings.world.openWire?.(settings) ?? new SocketBrokerTransport(settings);
     this.#contacts = settings.bootstrap;
   }
 
   /** Sends a request. Rejects if any part of the response has an error. */
   ask<Name extends RequestName>(
-    address: Address,
+    address: BrokerAddress,
     name: Name,
     ...request: Request<Name>
   ): Promise<Response<Name>> {
@@ -63,7 +63,7 @@ export class Brokers {
 
   /** Sends a request, and leaves the error codes in the response for the caller to check. */
   askLeniently<Name extends RequestName>(
-    address: Address,
+    address: BrokerAddress,
     name: Name,
     ...request: Request<Name>
   ): Promise<Response<Name>> {
@@ -74,7 +74,7 @@ export class Brokers {
   }
 
   /** Tries the known brokers in order until one responds. */
-  async askAny<Result>(ask: (address: Address) => Promise<Result>): Promise<Result> {
+  async askAny<Result>(ask: (address: BrokerAddress) => Promise<Result>): Promise<Result> {
     let failure: unknown;
     for (const address of this.#contacts) {
       try {
@@ -89,12 +89,12 @@ export class Brokers {
     throw failure;
   }
 
-  versionOf(address: Address, name: RequestName): Promise<number> {
+  versionOf(address: BrokerAddress, name: RequestName): Promise<number> {
     return this.#wire.versionOf(address, name);
   }
 
   /** @throws UnknownTopicError */
-  async describe(name: string): Promise<Topic> {
+  async describe(name: string): Promise<TopicMetadata> {
     const { brokers, topics, clusterId } = await this.askAny((address) =>
       this.askLeniently(address, "Metadata", [name], false, false),
     );
@@ -122,12 +122,12 @@ export function errorName(code: number): string | undefined {
   return code === 0 ? undefined : (kafka.protocolErrorsCodesById[code] ?? `error ${code}`);
 }
 
-export function leaderOf({ name, leaders }: Topic, partition: number): Address {
+export function leaderOf({ name, leaders }: TopicMetadata, partition: number): BrokerAddress {
   const leader = leaders[partition];
   if (leader === undefined) throw new Error(`Partition ${partition} of '${name}' has no leader`);
   return leader;
 }
 
-function distinct(addresses: readonly Address[]): Address[] {
+function distinct(addresses: readonly BrokerAddress[]): BrokerAddress[] {
   return [...new Map(addresses.map((address) => [nameOf(address), address])).values()];
 }

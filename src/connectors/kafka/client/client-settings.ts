@@ -11,24 +11,24 @@ import {
   bootstrapOf,
   choiceOf,
   invalidProperty,
+  type KafkaProperties,
   numberOf,
-  type Properties,
   textOf,
 } from "../properties.ts";
 import { Brokers } from "./brokers.ts";
 import { tokenSource } from "./oauth-token.ts";
-import type { KafkaWorld } from "./wire.ts";
+import type { KafkaEnvironment } from "./wire.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 const FILE_BYTES_MAX = 4 * 1024 * 1024;
 
 /** The node's rules, trust anchors and credentials for outbound connections. */
-export interface Outbound {
+export interface KafkaOutbound {
   readonly addresses: AddressRules;
   readonly proxies: ProxyRules;
   readonly trustSystem: () => void;
   readonly aws: AwsHost;
-  readonly world: KafkaWorld;
+  readonly world: KafkaEnvironment;
 }
 
 /**
@@ -39,7 +39,7 @@ export interface Outbound {
  */
 export async function openBrokers(
   { properties, isConfigured }: KafkaCluster,
-  outbound: Outbound,
+  outbound: KafkaOutbound,
 ): Promise<Brokers> {
   const protocol = choiceOf(properties, "security.protocol");
   const bootstrap = bootstrapOf(properties);
@@ -63,13 +63,16 @@ export async function openBrokers(
   });
 }
 
-async function requireAllowed(host: string, { addresses }: Outbound): Promise<void> {
+async function requireAllowed(host: string, { addresses }: KafkaOutbound): Promise<void> {
   const meant = await lookup(host, { all: true });
   if (meant.every(({ address }) => addresses.permits(host, address))) return;
   throw new Error(`This node may not connect to ${host}: see its allowed and forbidden addresses`);
 }
 
-function saslOf(properties: Properties, outbound: Parameters<typeof tokenSource>[1]): SASLOptions {
+function saslOf(
+  properties: KafkaProperties,
+  outbound: Parameters<typeof tokenSource>[1],
+): SASLOptions {
   const mechanism = choiceOf(
     properties,
     "sasl.mechanism",
@@ -92,7 +95,7 @@ function saslOf(properties: Properties, outbound: Parameters<typeof tokenSource>
   return { mechanism, username: credential("username"), password: credential("password") };
 }
 
-async function tlsOf(properties: Properties): Promise<ConnectionOptions> {
+async function tlsOf(properties: KafkaProperties): Promise<ConnectionOptions> {
   const pem = async (what: "ca" | "certificate" | "key") =>
     // In a variable or on a command line, line breaks are often written as \n.
     textOf(properties, `ssl.${what}.pem`)?.replaceAll("\\n", "\n") ??
@@ -118,7 +121,7 @@ async function tlsOf(properties: Properties): Promise<ConnectionOptions> {
 }
 
 /** Reads the file that a property names, or all files if it names a folder. */
-async function readNamed(properties: Properties, name: string): Promise<Buffer | undefined> {
+async function readNamed(properties: KafkaProperties, name: string): Promise<Buffer | undefined> {
   const path = properties[name];
   // "probe" is librdkafka's value for the system's certificates.
   if (path === undefined || path === "probe") return undefined;
@@ -127,8 +130,8 @@ async function readNamed(properties: Properties, name: string): Promise<Buffer |
     const paths = isFolder ? (await readdir(path)).map((file) => join(path, file)) : [path];
     const contents: Buffer[] = [];
     for (const each of paths) {
-      const facts = await stat(each);
-      if (facts.isFile() && facts.size <= FILE_BYTES_MAX) contents.push(await readFile(each));
+      const stats = await stat(each);
+      if (stats.isFile() && stats.size <= FILE_BYTES_MAX) contents.push(await readFile(each));
     }
     if (contents.length === 0) throw new Error(`no file of at most ${FILE_BYTES_MAX} bytes`);
     return isFolder ? Buffer.from(contents.join("\n")) : contents[0];

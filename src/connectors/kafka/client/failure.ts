@@ -43,7 +43,7 @@ export function describeFailure(error: unknown): string {
   return hint === undefined ? text : `${text}; ${hint}`;
 }
 
-export function unavailable(cluster: string, error: unknown): ServerError {
+export function kafkaUnavailableError(cluster: string, error: unknown): ServerError {
   const text = `Kafka cluster '${cluster}': ${describeFailure(error)}`;
   return new ServerError("KAFKA_UNAVAILABLE", text, { cause: error });
 }

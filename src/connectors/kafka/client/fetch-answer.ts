@@ -8,7 +8,7 @@ const FETCH_KEY = 1;
 /** The first version of the Fetch request that has each feature. */
 export const FETCH_SINCE = { logStart: 5, session: 7, replica: 11, compact: 12, ids: 13 };
 
-export interface FetchedPart {
+export interface PartitionFetchResponse {
   readonly partition: number;
   readonly errorCode: number;
   readonly highWatermark: number;
@@ -19,23 +19,23 @@ export interface FetchedPart {
 }
 
 /** A Fetch response for a single topic. */
-export interface FetchAnswer {
+export interface FetchResponse {
   readonly errorCode: number;
-  readonly parts: readonly FetchedPart[];
+  readonly parts: readonly PartitionFetchResponse[];
 }
 
 export function fetchApi(version: number, createRequest: typeof fetchV17.createRequest) {
   const isCompact = version >= FETCH_SINCE.compact;
   const parse = (_id: number, _key: number, _version: number, reader: Reader) =>
-    readAnswer(reader, version);
+    readResponse(reader, version);
   return createAPI(FETCH_KEY, version, createRequest, parse, isCompact, isCompact);
 }
 
-function readAnswer(reader: Reader, version: number): FetchAnswer {
+function readResponse(reader: Reader, version: number): FetchResponse {
   const isCompact = version >= FETCH_SINCE.compact;
   const list = <Item>(read: () => Item) => reader.readArray(read, isCompact, isCompact);
   const offset = () => Number(reader.readInt64());
-  const readPart = (): FetchedPart => {
+  const readPart = (): PartitionFetchResponse => {
     const [partition, errorCode] = [reader.readInt32(), reader.readInt16()];
     const [highWatermark, lastStableOffset] = [offset(), offset()];
     if (version >= FETCH_SINCE.logStart) reader.readInt64();

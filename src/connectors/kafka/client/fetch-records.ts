@@ -1,6 +1,6 @@
 /** Fetches records, which stay compressed until they are read. */
 import { BatchReader } from "./batch-reader.ts";
-import { type Brokers, errorName, leaderOf, type Topic } from "./brokers.ts";
+import { type Brokers, errorName, leaderOf, type TopicMetadata } from "./brokers.ts";
 import { FETCH_SINCE } from "./fetch-answer.ts";
 
 /**
@@ -9,7 +9,7 @@ import { FETCH_SINCE } from "./fetch-answer.ts";
  */
 const ANSWER_BYTES_MAX = 2 * 1024 * 1024;
 
-export interface Fetched {
+export interface FetchedPartition {
   readonly partition: number;
   /** The name of the broker's error, such as `NOT_LEADER_OR_FOLLOWER`. */
   readonly error: string | undefined;
@@ -23,7 +23,7 @@ export interface Fetched {
   readonly endOffset: number;
 }
 
-interface FetchQuestion {
+interface FetchRequest {
   /**
    * The offsets to fetch from. All partitions must have the same leader, which serves them in this
    * order.
@@ -39,10 +39,10 @@ interface FetchQuestion {
 
 export async function fetchRecords(
   brokers: Brokers,
-  topic: Topic,
-  question: FetchQuestion,
-): Promise<Fetched[]> {
-  const { positions, waitMs, partitionBytes = ANSWER_BYTES_MAX, readsUncommitted } = question;
+  topic: TopicMetadata,
+  request: FetchRequest,
+): Promise<FetchedPartition[]> {
+  const { positions, waitMs, partitionBytes = ANSWER_BYTES_MAX, readsUncommitted } = request;
   const leader = leaderOf(topic, positions[0]?.partition ?? 0);
   const hasIds = (await brokers.versionOf(leader, "Fetch")) >= FETCH_SINCE.ids;
   const partitions = positions.map(({ partition, offset }) => ({
@@ -60,7 +60,7 @@ export async function fetchRecords(
   return answer.parts.map((part) => ({
     partition: part.partition,
     error: errorName(part.errorCode),
-    batches: new BatchReader(part, offsets.get(part.partition) ?? 0, question.batchBytesMax),
+    batches: new BatchReader(part, offsets.get(part.partition) ?? 0, request.batchBytesMax),
     bytes: part.batches.length,
     endOffset: readsUncommitted ? part.highWatermark : part.lastStableOffset,
   }));

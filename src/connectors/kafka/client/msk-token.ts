@@ -10,14 +10,14 @@ import {
   bootstrapOf,
   choiceOf,
   invalidProperty,
+  type KafkaProperties,
   oauthSettingOf,
-  type Properties,
 } from "../properties.ts";
 
 const LIFETIME_S = 900;
 
 /** Signs with the node's own credentials. @throws ServerError `KAFKA_PROPERTIES_INVALID` */
-export function mskTokenSource(properties: Properties, aws: AwsHost): () => Promise<string> {
+export function mskTokenSource(properties: KafkaProperties, aws: AwsHost): () => Promise<string> {
   // Require TLS, because anyone who reads a token can act as this node for 15 minutes.
   if (choiceOf(properties, "security.protocol") !== "sasl_ssl") {
     throw invalidProperty("security.protocol", "has to be SASL_SSL for provider=msk-iam");
@@ -33,13 +33,13 @@ export function mskTokenSource(properties: Properties, aws: AwsHost): () => Prom
   const wanted = { host, query: { Action: "kafka-cluster:Connect" }, seconds: LIFETIME_S };
   return async () => {
     const credentials = await provider.get();
-    const facts = {
+    const signing = {
       credentials,
       service: "kafka-cluster",
       region,
       nowMs: aws.clock.nowMs(),
     } as const;
-    const query = encodeQuery({ ...presignQuery(wanted, facts), "User-Agent": "stet" });
+    const query = encodeQuery({ ...presignQuery(wanted, signing), "User-Agent": "stet" });
     return Buffer.from(`https://${host}/?${query}`).toString("base64url");
   };
 }

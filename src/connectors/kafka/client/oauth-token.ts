@@ -4,8 +4,8 @@ import { type OutboundRules, sendBounded } from "#platform/outbound/bounded-requ
 import {
   choiceOf,
   invalidProperty,
+  type KafkaProperties,
   oauthSettingOf,
-  type Properties,
   textOf,
 } from "../properties.ts";
 import { mskTokenSource } from "./msk-token.ts";
@@ -26,7 +26,7 @@ interface TokenOutbound extends OutboundRules {
  * @throws ServerError `KAFKA_PROPERTIES_INVALID`
  */
 export function tokenSource(
-  properties: Properties,
+  properties: KafkaProperties,
   outbound: TokenOutbound,
 ): () => Promise<string> {
   if (oauthSettingOf(properties, "provider") === "msk-iam") {
@@ -89,7 +89,7 @@ function parseAnswer(text: string): { access_token?: unknown; expires_in?: unkno
 }
 
 /** Creates an unsigned token for development brokers, which do not check signatures. */
-function unsignedToken(properties: Properties): string {
+function unsignedToken(properties: KafkaProperties): string {
   const sub = oauthSettingOf(properties, "principal");
   const iat = Math.floor(Date.now() / 1_000);
   const parts = [{ alg: "none" }, { sub, iat, exp: iat + UNSIGNED_LIFETIME_S }];

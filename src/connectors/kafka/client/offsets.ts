@@ -1,10 +1,10 @@
-import { type Brokers, leaderOf, type Topic } from "./brokers.ts";
+import { type Brokers, leaderOf, type TopicMetadata } from "./brokers.ts";
 import { nameOf } from "./wire.ts";
 
 export const EARLIEST = -2;
 export const LATEST = -1;
 
-interface OffsetQuestion {
+interface OffsetQuery {
   readonly partitions: readonly number[];
   /** `EARLIEST`, `LATEST`, or a time in milliseconds. */
   readonly at: number;
@@ -17,18 +17,18 @@ interface OffsetQuestion {
  */
 export async function listOffsets(
   brokers: Brokers,
-  topic: Topic,
-  question: OffsetQuestion,
+  topic: TopicMetadata,
+  query: OffsetQuery,
 ): Promise<Map<number, number>> {
-  const { partitions, at, readsUncommitted } = question;
+  const { partitions, at, readsUncommitted } = query;
   // Query the end offsets first, so that a record that arrives between the two requests is not
   // skipped.
   const offsets =
     at < 0
       ? new Map<number, number>()
-      : await listOffsets(brokers, topic, { ...question, at: LATEST });
+      : await listOffsets(brokers, topic, { ...query, at: LATEST });
   const byLeader = Map.groupBy(partitions, (partition) => nameOf(leaderOf(topic, partition)));
-  const asked = [...byLeader.values()].map(async (led) => {
+  const requests = [...byLeader.values()].map(async (led) => {
     const wanted = led.map((partitionIndex) => {
       return { partitionIndex, currentLeaderEpoch: -1, timestamp: BigInt(at) };
     });
@@ -40,6 +40,6 @@ export async function listOffsets(
       if (offset >= 0n) offsets.set(partitionIndex, Number(offset));
     }
   });
-  await Promise.all(asked);
+  await Promise.all(requests);
   return offsets;
 }

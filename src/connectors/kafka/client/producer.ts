@@ -2,7 +2,7 @@ import { type CompressionAlgorithmValue, type MessageRecord, murmur2 } from "@pl
 import { sleep } from "#async/sleep";
 import { ServerError } from "#core/errors/index";
 import type { KafkaMessage } from "../sender-types.ts";
-import { type Brokers, leaderOf, type Topic } from "./brokers.ts";
+import { type Brokers, leaderOf, type TopicMetadata } from "./brokers.ts";
 import { brokerErrorOf, describeFailure } from "./failure.ts";
 
 const ALL_REPLICAS = -1;
@@ -26,7 +26,7 @@ const REFUSED =
 export class Producer {
   readonly #brokers: Brokers;
   readonly #compression: CompressionAlgorithmValue;
-  readonly #topics = new Map<string, { readonly topic: Topic; readonly atMs: number }>();
+  readonly #topics = new Map<string, { readonly topic: TopicMetadata; readonly atMs: number }>();
   #sends = 0;
 
   constructor(brokers: Brokers, compression: CompressionAlgorithmValue = "none") {
@@ -101,7 +101,7 @@ export class Producer {
     }
   }
 
-  async #describe(name: string): Promise<Topic> {
+  async #describe(name: string): Promise<TopicMetadata> {
     const { clock } = this.#brokers.world;
     const known = this.#topics.get(name);
     if (known && clock.monotonicMs() - known.atMs < TOPIC_AGE_MAX_MS) return known.topic;

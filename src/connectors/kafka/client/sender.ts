@@ -2,17 +2,17 @@ import { isDeepStrictEqual } from "node:util";
 import type { ScheduledCall } from "#base/clock";
 import { hasCode } from "#core/errors/index";
 import type { KafkaCluster } from "../cluster-registry.ts";
-import { choiceOf, type Properties } from "../properties.ts";
+import { choiceOf, type KafkaProperties } from "../properties.ts";
 import type { KafkaMessage } from "../sender-types.ts";
 import type { Brokers } from "./brokers.ts";
-import { type Outbound, openBrokers } from "./client-settings.ts";
-import { unavailable } from "./failure.ts";
+import { type KafkaOutbound, openBrokers } from "./client-settings.ts";
+import { kafkaUnavailableError } from "./failure.ts";
 import { Producer } from "./producer.ts";
 
 const IDLE_MAX_MS = 60_000;
 
 interface Client {
-  readonly properties: Properties;
+  readonly properties: KafkaProperties;
   readonly opened: Promise<{ readonly brokers: Brokers; readonly producer: Producer }>;
   users: number;
   idleTimer?: ScheduledCall;
@@ -22,13 +22,13 @@ interface Client {
  * Keeps one producer for each Kafka cluster in use, and replaces it when the cluster's properties
  * change.
  */
-export class Sender {
-  readonly #outbound: Outbound;
+export class ProducerPool {
+  readonly #outbound: KafkaOutbound;
   readonly #current = new Map<string, Client>();
   /** All open clients, including those that were replaced and are still sending. */
   readonly #open = new Set<Client>();
 
-  constructor(outbound: Outbound) {
+  constructor(outbound: KafkaOutbound) {
     this.#outbound = outbound;
   }
 
@@ -45,7 +45,7 @@ export class Sender {
       // Drop the client, so that the next one reloads the certificates, which may have been
       // renewed.
       if (this.#current.get(name) === client) this.#current.delete(name);
-      throw unavailable(name, error);
+      throw kafkaUnavailableError(name, error);
     } finally {
       client.users -= 1;
       if (client.users === 0 && this.#open.has(client)) this.#closeLater(name, client);

@@ -1,10 +1,10 @@
-/** Sends requests to brokers over sockets. A simulation can substitute its own `Wire`. */
+/** Sends requests to brokers over sockets. A simulation can substitute its own `BrokerTransport`. */
 import { isIP } from "node:net";
 import * as kafka from "@platformatic/kafka";
 import type { Clock, Scheduler } from "#base/clock";
-import { type FetchAnswer, fetchApi } from "./fetch-answer.ts";
+import { type FetchResponse, fetchApi } from "./fetch-answer.ts";
 
-export type Address = kafka.Broker;
+export type BrokerAddress = kafka.Broker;
 
 /**
  * For each request: the lowest and highest version that Stet uses, and the codec that provides its
@@ -28,7 +28,7 @@ export type RequestName = keyof typeof REQUESTS;
 type Codec<Name extends RequestName> = (typeof REQUESTS)[Name][2];
 export type Request<Name extends RequestName> = Parameters<Codec<Name>["createRequest"]>;
 export type Response<Name extends RequestName> = Name extends "Fetch"
-  ? FetchAnswer
+  ? FetchResponse
   : ReturnType<Codec<Name>["parseResponse"]>;
 type Versions = kafka.apiVersionsV3.ApiVersionsResponse["apiKeys"];
 type Api = { async(connection: kafka.Connection, ...request: unknown[]): Promise<unknown> };
@@ -37,15 +37,15 @@ type Api = { async(connection: kafka.Connection, ...request: unknown[]): Promise
  * A broker handles the requests of a connection in order, so requests that block get separate
  * connection pools.
  */
-const LANES: Partial<Record<RequestName, string>> = { Fetch: "fetch", JoinGroup: "join" };
+const DEDICATED_POOLS: Partial<Record<RequestName, string>> = { Fetch: "fetch", JoinGroup: "join" };
 
 /** The connections of one client. */
-export interface Wire {
+export interface BrokerTransport {
   /** Returns the newest version of a request that both sides support. */
-  versionOf(address: Address, name: RequestName): Promise<number>;
+  versionOf(address: BrokerAddress, name: RequestName): Promise<number>;
   /** Sends a request. Rejects with a `ResponseError` if any part of the response has an error. */
   ask<Name extends RequestName>(
-    address: Address,
+    address: BrokerAddress,
     name: Name,
     request: Request<Name>,
   ): Promise<Response<Name>>;
@@ -53,7 +53,7 @@ export interface Wire {
   close(): Promise<void>;
 }
 
-export interface WireSettings {
+export interface BrokerTransportSettings {
   readonly clientId: string;
   readonly connection?: kafka.ConnectionOptions;
   /** Rejects if the node must not connect to this host. */
@@ -61,28 +61,28 @@ export interface WireSettings {
 }
 
 /** The clock, scheduler and network of Kafka clients, which a simulation can replace. */
-export interface KafkaWorld {
+export interface KafkaEnvironment {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** If this is omitted, clients use sockets. */
-  readonly openWire?: (settings: WireSettings) => Wire;
+  readonly openWire?: (settings: BrokerTransportSettings) => BrokerTransport;
 }
 
-export class SocketWire implements Wire {
-  readonly #settings: WireSettings;
+export class SocketBrokerTransport implements BrokerTransport {
+  readonly #settings: BrokerTransportSettings;
   readonly #pools = new Map<string, kafka.ConnectionPool>();
   readonly #versions = new WeakMap<kafka.Connection, Versions>();
   #isClosed = false;
 
-  constructor(settings: WireSettings) {
+  constructor(settings: BrokerTransportSettings) {
     this.#settings = settings;
   }
 
-  async versionOf(address: Address, name: RequestName): Promise<number> {
+  async versionOf(address: BrokerAddress, name: RequestName): Promise<number> {
     return (await this.#connect(address, name)).version;
   }
 
-  async ask<Name extends RequestName>(address: Address, name: Name, request: Request<Name>) {
+  async ask<Name extends RequestName>(address: BrokerAddress, name: Name, request: Request<Name>) {
     const { connection, version } = await this.#connect(address, name);
     const codecs = kafka as unknown as Record<string, Codec<"Fetch">>;
     const codec = codecs[`${name.charAt(0).toLowerCase()}${name.slice(1)}V${version}`];
@@ -106,15 +106,15 @@ export class SocketWire implements Wire {
     await Promise.allSettled(closing);
   }
 
-  async #connect(address: Address, name: RequestName) {
+  async #connect(address: BrokerAddress, name: RequestName) {
     const { clientId, connection: options, admit } = this.#settings;
     // Hosted clusters route TLS by server name (SNI), but an IP address must not be sent as a
     // server name.
     const tlsServerName = isIP(address.host) === 0;
-    const lane = `${LANES[name]} ${tlsServerName}`;
+    const poolKey = `${DEDICATED_POOLS[name]} ${tlsServerName}`;
     const pool =
-      this.#pools.get(lane) ?? new kafka.ConnectionPool(clientId, { ...options, tlsServerName });
-    this.#pools.set(lane, pool);
+      this.#pools.get(poolKey) ?? new kafka.ConnectionPool(clientId, { ...options, tlsServerName });
+    this.#pools.set(poolKey, pool);
     if (!pool.has(address)) await admit?.(address.host);
     if (this.#isClosed) throw new Error("The client is closed");
     const connection = await pool.get(address);
@@ -130,6 +130,6 @@ export class SocketWire implements Wire {
   }
 }
 
-export function nameOf({ host, port }: Address): string {
+export function nameOf({ host, port }: BrokerAddress): string {
   return `${host}:${port}`;
 }

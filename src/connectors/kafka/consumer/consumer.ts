@@ -1,18 +1,18 @@
 import { isDeepStrictEqual } from "node:util";
 import { backoffMs } from "#async/backoff";
 import { sleep, withTimeout } from "#async/sleep";
-import type { Intake, RunningSource, StreamStatus } from "#connectors/subscriptions/source";
-import { type Topic, UnknownTopicError } from "../client/brokers.ts";
+import type { RunningSource, SourceContext, StreamStatus } from "#connectors/subscriptions/source";
+import { type TopicMetadata, UnknownTopicError } from "../client/brokers.ts";
 import { describeFailure } from "../client/failure.ts";
-import type { KafkaWorld } from "../client/wire.ts";
-import { numberOf, type Properties } from "../properties.ts";
-import { placeBeforeTopic } from "./first-place.ts";
+import type { KafkaEnvironment } from "../client/wire.ts";
+import { type KafkaProperties, numberOf } from "../properties.ts";
+import { positionBeforeTopic } from "./first-place.ts";
 import { type Membership, needsRejoin } from "./group.ts";
-import { isPlacedIn, markOf, streamOf } from "./identity.ts";
-import type { Link } from "./link.ts";
+import { commitMetadataOf, hasPositionIn, streamOf } from "./identity.ts";
+import type { SubscriptionClient } from "./link.ts";
 import { findHistory, locate } from "./locate.ts";
-import { findPositions, type Position } from "./positions.ts";
-import { UNKNOWN } from "./seek.ts";
+import { findPositions, type PartitionStart } from "./positions.ts";
+import { UNKNOWN_STREAM } from "./seek.ts";
 import { TopicReader } from "./topic-reader.ts";
 
 const BACKOFF = { firstMs: 200, maxMs: 5_000 };
@@ -25,7 +25,7 @@ const TOPIC_AGE_MAX_MS = 5_000;
 /** Maximum time that a member waits for its deliveries before it gives up its partitions. */
 const HANDOVER_MS = 2_000;
 /** Maximum time that a stopping consumer spends on its last commit and on leaving the group. */
-const GOODBYE_MS = 3_000;
+const SHUTDOWN_TIMEOUT_MS = 3_000;
 /**
  * Storing a new position or pausing the subscription stops this consumer. If it is still running
  * after this time, it tries again.
@@ -41,11 +41,11 @@ const NAMED_MAX = 10;
 
 export interface ConsumerOptions {
   readonly topic: string;
-  readonly intake: Intake;
-  readonly world: KafkaWorld;
-  readonly connect: (member: Membership) => Promise<Link>;
+  readonly intake: SourceContext;
+  readonly world: KafkaEnvironment;
+  readonly connect: (member: Membership) => Promise<SubscriptionClient>;
   /** Returns the current properties. Throws if the Kafka cluster was removed. */
-  readonly properties: () => Properties;
+  readonly properties: () => KafkaProperties;
 }
 
 /**
@@ -59,7 +59,7 @@ export class Consumer implements RunningSource {
   readonly #member: Membership = { memberId: "" };
   readonly #deliveries = new Map<number, Promise<void>>();
   readonly #running: Promise<void>;
-  #link: Link | undefined;
+  #link: SubscriptionClient | undefined;
   #reader: TopicReader | undefined;
   #failures = 0;
 
@@ -75,9 +75,9 @@ export class Consumer implements RunningSource {
   async stop(): Promise<void> {
     // A member that is still waiting to join has nothing to commit, so it leaves immediately.
     const goodbye = this.#reader === undefined ? this.#link?.group.leave() : this.#running;
-    await this.#within(GOODBYE_MS, goodbye);
+    await this.#within(SHUTDOWN_TIMEOUT_MS, goodbye);
     await this.#link?.brokers.close();
-    await this.#within(GOODBYE_MS, this.#running);
+    await this.#within(SHUTDOWN_TIMEOUT_MS, this.#running);
   }
 
   async #run(): Promise<void> {
@@ -90,8 +90,8 @@ export class Consumer implements RunningSource {
       } catch (error) {
         delayMs = backoffMs(BACKOFF, this.#failures);
         this.#failures += 1;
-        const isTrouble = this.#failures > QUIET_FAILURES && !intake.signal.aborted;
-        if (isTrouble) intake.trouble("", describeFailure(error));
+        const shouldReport = this.#failures > QUIET_FAILURES && !intake.signal.aborted;
+        if (shouldReport) intake.reportProblem("", describeFailure(error));
       }
       if (intake.signal.aborted) await this.#link?.group.leave().catch(() => undefined);
       await this.#link?.brokers.close();
@@ -103,11 +103,11 @@ export class Consumer implements RunningSource {
    * Joins the group and reads, rejoining as needed, until the subscription stops or its cluster's
    * properties change.
    */
-  async #stayInGroup(link: Link): Promise<void> {
-    while (this.#goesOn(link)) {
+  async #stayInGroup(link: SubscriptionClient): Promise<void> {
+    while (this.#shouldContinue(link)) {
       const topic = await this.#describe(link);
-      if (!isPlacedIn(link.subscription, topic)) {
-        await this.#place(link, topic);
+      if (!hasPositionIn(link.subscription, topic)) {
+        await this.#establishPosition(link, topic);
         await this.#pause(RESTART_WAIT_MS);
         continue;
       }
@@ -123,19 +123,19 @@ export class Consumer implements RunningSource {
     }
   }
 
-  async #describe({ brokers, subscription }: Link): Promise<Topic> {
+  async #describe({ brokers, subscription }: SubscriptionClient): Promise<TopicMetadata> {
     const { intake, topic } = this.#options;
     try {
       return await brokers.describe(topic);
     } catch (error) {
-      const isUnplaced =
+      const hasNoPosition =
         !subscription.identity && Object.keys(subscription.startOffsets).length === 0;
       if (
         error instanceof UnknownTopicError &&
-        isUnplaced &&
+        hasNoPosition &&
         (await intake.streams())?.length === 0
       ) {
-        await intake.settle(placeBeforeTopic(error));
+        await intake.settle(positionBeforeTopic(error));
       }
       throw error;
     }
@@ -145,12 +145,12 @@ export class Consumer implements RunningSource {
    * Finds and stores the subscription's position in a topic that is new to it. If the position is
    * unknown, pauses the subscription so that an operator can choose it.
    */
-  async #place(link: Link, topic: Topic): Promise<void> {
+  async #establishPosition(link: SubscriptionClient, topic: TopicMetadata): Promise<void> {
     const { intake } = this.#options;
     const history = await findHistory(link, topic);
     const isAlone = history.former === undefined || (await this.#whenOthersHaveStopped());
     const { unknown, note, ...placement } = await locate(link, topic, history);
-    if (!this.#goesOn(link)) return;
+    if (!this.#shouldContinue(link)) return;
     if (!isAlone && placement.earlier === "void") {
       await intake.pause(
         `Nodes read the topic '${topic.name}' from different Kafka clusters. Resume the ` +
@@ -162,7 +162,7 @@ export class Consumer implements RunningSource {
       await intake.pause(
         `Stet does not know where to go on in ${partitions}. ` +
           `${note}. To choose the place, run "stet subscriptions seek ${link.subscription.id} ` +
-          `POSITION --stream ${UNKNOWN}" with group, earliest, latest or a time, then resume`,
+          `POSITION --stream ${UNKNOWN_STREAM}" with group, earliest, latest or a time, then resume`,
       );
     } else {
       await intake.settle(placement);
@@ -185,18 +185,25 @@ export class Consumer implements RunningSource {
   }
 
   /** Reads one assignment until the topic changes. Rejects when the group rebalances. */
-  async #read(link: Link, topic: Topic, positions: ReadonlyMap<number, Position>): Promise<void> {
+  async #read(
+    link: SubscriptionClient,
+    topic: TopicMetadata,
+    positions: ReadonlyMap<number, PartitionStart>,
+  ): Promise<void> {
     const { intake, world } = this.#options;
     const { group, brokers, subscription } = link;
     const deliveries = this.#deliveries;
     const reader = new TopicReader({ link, intake, topic, positions, deliveries });
-    const places = () =>
-      [...reader.places()].map(([each, place]) => [streamOf(subscription, each), place] as const);
+    const reachedPositions = () =>
+      [...reader.positions()].map(
+        ([each, position]) => [streamOf(subscription, each), position] as const,
+      );
     let committed = new Map<number, number>();
     const commit = async () => {
       const offsets = reader.offsets();
       const moved = [...offsets].filter(([partition, at]) => committed.get(partition) !== at);
-      if (moved.length > 0) await group.commit(topic, new Map(moved), markOf(subscription));
+      if (moved.length > 0)
+        await group.commit(topic, new Map(moved), commitMetadataOf(subscription));
       committed = offsets;
     };
     // Commit the start offsets first, so that the next reader does not start after records that are
@@ -210,16 +217,16 @@ export class Consumer implements RunningSource {
     this.#reader = reader;
     reader.start();
     try {
-      for (let describedMs = world.clock.monotonicMs(); this.#goesOn(link); ) {
-        for (const [stream, place] of places()) intake.reached(stream, place);
+      for (let describedMs = world.clock.monotonicMs(); this.#shouldContinue(link); ) {
+        for (const [stream, position] of reachedPositions()) intake.reached(stream, position);
         await group.heartbeat();
         await commit();
         this.#failures = 0;
-        intake.trouble("", undefined);
+        intake.reportProblem("", undefined);
         await this.#pause(numberOf(link.properties, "heartbeat.interval.ms"));
         if (!reader.isStale && world.clock.monotonicMs() - describedMs < TOPIC_AGE_MAX_MS) continue;
         const present = await brokers.describe(topic.name);
-        const isSame = present.id === topic.id && isPlacedIn(subscription, present);
+        const isSame = present.id === topic.id && hasPositionIn(subscription, present);
         if (!isSame || present.leaders.length > topic.leaders.length) return;
         reader.refresh(present);
         describedMs = world.clock.monotonicMs();
@@ -227,14 +234,16 @@ export class Consumer implements RunningSource {
     } finally {
       const stopped = reader.stop();
       // Report the exact positions: the next reader needs them if it finds a different topic.
-      const left = stopped.then(() => Promise.all(places().map((each) => intake.leave(...each))));
+      const left = stopped.then(() =>
+        Promise.all(reachedPositions().map((each) => intake.leave(...each))),
+      );
       await this.#within(HANDOVER_MS, stopped);
       await this.#within(HANDOVER_MS, Promise.allSettled([commit(), left]));
       this.#reader = undefined;
     }
   }
 
-  #goesOn(link: Link): boolean {
+  #shouldContinue(link: SubscriptionClient): boolean {
     const { intake, properties } = this.#options;
     return !intake.signal.aborted && isDeepStrictEqual(properties(), link.properties);
   }

@@ -1,32 +1,32 @@
 /**
  * Delivers the records of a Kafka partition as calls, and handles records that cannot become calls.
  */
-import type { Intake, Poison } from "#connectors/subscriptions/source";
+import type { PoisonRecord, SourceContext } from "#connectors/subscriptions/source";
 import type { KafkaRecord, UnreadableBatchError } from "../client/batch-reader.ts";
-import type { Topic } from "../client/brokers.ts";
+import type { TopicMetadata } from "../client/brokers.ts";
 import { describeFailure } from "../client/failure.ts";
 import { Producer } from "../client/producer.ts";
 import { choiceOf, textOf } from "../properties.ts";
 import { streamOf } from "./identity.ts";
-import type { Link } from "./link.ts";
+import type { SubscriptionClient } from "./link.ts";
 import { streamRecordOf } from "./stream-record.ts";
 
-/** Maximum number of records in one call of `Intake.deliver`. */
+/** Maximum number of records in one call of `SourceContext.deliver`. */
 const RECORDS_MAX = 512;
 const REASON_LENGTH_MAX = 1_000;
 
 /** The record that blocks a partition. All records before it are durable. */
-export interface Obstacle {
+export interface BlockingRecord {
   readonly offset: number;
   readonly problem: string;
 }
 
-export class Delivery {
-  readonly #link: Link;
-  readonly #intake: Intake;
+export class RecordDelivery {
+  readonly #link: SubscriptionClient;
+  readonly #intake: SourceContext;
   readonly #producer: Producer;
 
-  constructor(link: Link, intake: Intake) {
+  constructor(link: SubscriptionClient, intake: SourceContext) {
     this.#link = link;
     this.#intake = intake;
     this.#producer = new Producer(link.brokers, choiceOf(link.properties, "compression.type"));
@@ -51,10 +51,10 @@ export class Delivery {
    * @param onProgress receives the last record up to which everything is durable
    */
   async deliver(
-    { topic, partition }: { readonly topic: Topic; readonly partition: number },
+    { topic, partition }: { readonly topic: TopicMetadata; readonly partition: number },
     records: readonly KafkaRecord[],
     onProgress: (last: KafkaRecord) => void,
-  ): Promise<Obstacle | undefined> {
+  ): Promise<BlockingRecord | undefined> {
     const origin = { subscriptionId: this.#link.subscription.id, topic: topic.name, partition };
     for (let index = 0; index < records.length; ) {
       const part = records.slice(index, index + RECORDS_MAX);
@@ -84,12 +84,12 @@ export class Delivery {
    */
   async #setAside(
     record: KafkaRecord,
-    { code, message }: Poison,
+    { code, message }: PoisonRecord,
     { topic, partition }: { readonly topic: string; readonly partition: number },
   ): Promise<string | undefined> {
     const { properties, subscription } = this.#link;
-    const place = `The record at offset ${record.offset} of partition ${partition}`;
-    const problem = `${place} cannot become a call: ${message}`;
+    const subject = `The record at offset ${record.offset} of partition ${partition}`;
+    const problem = `${subject} cannot become a call: ${message}`;
     const policy = choiceOf(properties, "stet.poison");
     if (policy === "stop") await this.#intake.pause(problem);
     if (policy !== "dead-letter") return problem;

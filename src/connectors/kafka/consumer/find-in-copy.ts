@@ -1,9 +1,14 @@
 /** Finds a subscription's position in a topic that may be a copy of the topic that it has read. */
-import type { Standing } from "#connectors/subscriptions/source";
+import type { StreamProgress } from "#connectors/subscriptions/source";
 import { UnreadableBatchError } from "../client/batch-reader.ts";
-import type { Topic } from "../client/brokers.ts";
-import { finalLandmark, isRecordOf, type Landmark, landmarkOf } from "./landmark.ts";
-import { type Link, offsetsAt, scan } from "./link.ts";
+import type { TopicMetadata } from "../client/brokers.ts";
+import {
+  finalFingerprint,
+  fingerprintOf,
+  matchesFingerprint,
+  type RecordFingerprint,
+} from "./landmark.ts";
+import { offsetsAt, type SubscriptionClient, scanPartition } from "./link.ts";
 
 /**
  * Limits of a search in one partition. The search starts at the first record that is not older than
@@ -17,9 +22,9 @@ const SEARCH = { recordsMax: 200_000, bytesMax: 128 * 1024 * 1024 };
 const NEWER_RECORDS = 100;
 
 /** The state of one Kafka partition in the former topic and in the current one. */
-export interface Compared {
+export interface PartitionComparison {
   readonly partition: number;
-  readonly standing: Standing;
+  readonly standing: StreamProgress;
   /** The offset at which the subscription would continue in the former topic. */
   readonly formerOffset: number;
   /** The first offset in the current topic. `end` and `groupOffset` also refer to that topic. */
@@ -34,23 +39,28 @@ export interface Compared {
  * the group's offset only if the copy has kept the former offsets.
  */
 export async function findInCopy(
-  link: Link,
-  topic: Topic,
-  compared: Compared,
+  link: SubscriptionClient,
+  topic: TopicMetadata,
+  compared: PartitionComparison,
 ): Promise<number | undefined> {
   const { partition, standing, formerOffset, groupOffset, first, end } = compared;
-  const landmark = finalLandmark(standing);
+  const fingerprint = finalFingerprint(standing);
   try {
-    const found = landmark && (await search(link, topic, partition, landmark));
+    const found = fingerprint && (await search(link, topic, partition, fingerprint));
     if (found !== undefined) return found + 1;
     // An offset that a mirroring tool has translated is often too early, so the group's offset
     // counts only if it equals Stet's own.
     if (groupOffset !== formerOffset || groupOffset < first || groupOffset > end) return undefined;
-    if (landmark === undefined || landmark.offset < first) return groupOffset;
+    if (fingerprint === undefined || fingerprint.offset < first) return groupOffset;
     // Compare only the checksum, since the copy may have given its records new timestamps.
-    for await (const record of scan(link, topic, { partition, offset: landmark.offset })) {
-      const isSame = record.offset === landmark.offset;
-      return isSame && landmarkOf(record).checksum === landmark.checksum ? groupOffset : undefined;
+    for await (const record of scanPartition(link, topic, {
+      partition,
+      offset: fingerprint.offset,
+    })) {
+      const isSame = record.offset === fingerprint.offset;
+      return isSame && fingerprintOf(record).checksum === fingerprint.checksum
+        ? groupOffset
+        : undefined;
     }
     return undefined;
   } catch (error) {
@@ -63,16 +73,24 @@ export async function findInCopy(
  * Returns the offset of the record whose timestamp, key and value match a fingerprint, or undefined
  * unless there is exactly one.
  */
-async function search(link: Link, topic: Topic, partition: number, landmark: Landmark) {
-  const times = await offsetsAt(link, topic, Math.max(0, landmark.timestampMs), [partition]);
+async function search(
+  link: SubscriptionClient,
+  topic: TopicMetadata,
+  partition: number,
+  fingerprint: RecordFingerprint,
+) {
+  const times = await offsetsAt(link, topic, Math.max(0, fingerprint.timestampMs), [partition]);
   let found: number | undefined;
   let [records, bytes, newer] = [0, 0, 0];
-  for await (const record of scan(link, topic, { partition, offset: times.get(partition) ?? 0 })) {
-    if (isRecordOf(landmark, record)) {
+  for await (const record of scanPartition(link, topic, {
+    partition,
+    offset: times.get(partition) ?? 0,
+  })) {
+    if (matchesFingerprint(fingerprint, record)) {
       if (found !== undefined) return undefined;
       found = record.offset;
     }
-    if (found !== undefined && record.timestampMs > landmark.timestampMs) newer += 1;
+    if (found !== undefined && record.timestampMs > fingerprint.timestampMs) newer += 1;
     if (newer === NEWER_RECORDS) break;
     bytes += (record.key?.length ?? 0) + (record.value?.length ?? 0);
     if (++records > SEARCH.recordsMax || bytes > SEARCH.bytesMax) return undefined;
@@ -81,8 +99,13 @@ async function search(link: Link, topic: Topic, partition: number, landmark: Lan
 }
 
 /** Describes a partition for the operator who has to choose its position. */
-export function describeCompared({ partition, standing, formerOffset, ...copy }: Compared): string {
-  const time = new Date(finalLandmark(standing)?.timestampMs ?? Number.NaN).toJSON();
+export function describeComparison({
+  partition,
+  standing,
+  formerOffset,
+  ...copy
+}: PartitionComparison): string {
+  const time = new Date(finalFingerprint(standing)?.timestampMs ?? Number.NaN).toJSON();
   return (
     `Partition ${partition} was read up to offset ${formerOffset}` +
     `${time === null ? "" : `, last a record of ${time}`}. Here it ends at ${copy.end}, and the ` +

@@ -1,13 +1,18 @@
 /** Determines where a subscription starts in partitions that it has never read. */
 
 import { sleep } from "#async/sleep";
-import type { Placement } from "#connectors/subscriptions/source";
+import type { SubscriptionPosition } from "#connectors/subscriptions/source";
 import { UnreadableBatchError } from "../client/batch-reader.ts";
-import { type Topic, UnknownTopicError } from "../client/brokers.ts";
+import { type TopicMetadata, UnknownTopicError } from "../client/brokers.ts";
 import { LATEST } from "../client/offsets.ts";
 import { choiceOf } from "../properties.ts";
 import { identify, startOffsetsOf } from "./identity.ts";
-import { type Connections, type Link, offsetsAt, scan } from "./link.ts";
+import {
+  type KafkaConnections,
+  offsetsAt,
+  type SubscriptionClient,
+  scanPartition,
+} from "./link.ts";
 
 /** The tolerated skew between the producers' clocks and this node's. */
 const SKEW_MS = 2_000;
@@ -18,14 +23,14 @@ const CHECKED_RECORDS_MAX = 10_000;
  */
 const RETRY_DELAYS_MS = [100, 200, 400];
 
-export function startsEarliest({ properties }: Pick<Connections, "properties">): boolean {
+export function startsEarliest({ properties }: Pick<KafkaConnections, "properties">): boolean {
   return ["earliest", "smallest", "beginning"].includes(choiceOf(properties, "auto.offset.reset"));
 }
 
 /**
  * Returns the position for a topic that does not exist yet: all its future records count as new.
  */
-export function placeBeforeTopic({ clusterId }: UnknownTopicError): Placement {
+export function positionBeforeTopic({ clusterId }: UnknownTopicError): SubscriptionPosition {
   return { identity: { cluster: clusterId, topic: "" }, startOffsets: {}, earlier: "kept" };
 }
 
@@ -33,7 +38,10 @@ export function placeBeforeTopic({ clusterId }: UnknownTopicError): Placement {
  * Returns a position at the group's committed offsets, or else at the current end of each
  * partition.
  */
-export async function placeAtEnd(link: Connections, name: string): Promise<Placement> {
+export async function positionAtEnd(
+  link: KafkaConnections,
+  name: string,
+): Promise<SubscriptionPosition> {
   try {
     const topic = await link.brokers.describe(name);
     const offsets = await retried(link, async () => {
@@ -47,12 +55,12 @@ export async function placeAtEnd(link: Connections, name: string): Promise<Place
     const starts = new Map([...offsets].filter(([, offset]) => offset > 0));
     return { identity, startOffsets: startOffsetsOf({ identity }, starts), earlier: "kept" };
   } catch (error) {
-    if (error instanceof UnknownTopicError) return placeBeforeTopic(error);
+    if (error instanceof UnknownTopicError) return positionBeforeTopic(error);
     throw error;
   }
 }
 
-async function retried<Result>({ brokers }: Connections, ask: () => Promise<Result>) {
+async function retried<Result>({ brokers }: KafkaConnections, ask: () => Promise<Result>) {
   for (const delayMs of RETRY_DELAYS_MS) {
     try {
       return await ask();
@@ -68,12 +76,16 @@ async function retried<Result>({ brokers }: Connections, ask: () => Promise<Resu
  * unreachable then. This relies on record timestamps, and returns undefined if they are
  * inconsistent.
  */
-export async function findEndAtCreation(link: Link, topic: Topic, partition: number) {
+export async function findEndAtCreation(
+  link: SubscriptionClient,
+  topic: TopicMetadata,
+  partition: number,
+) {
   const { createdAtMs } = link.subscription;
   const offset = (await offsetsAt(link, topic, createdAtMs, [partition])).get(partition) ?? 0;
   let checked = 0;
   try {
-    for await (const { timestampMs } of scan(link, topic, { partition, offset })) {
+    for await (const { timestampMs } of scanPartition(link, topic, { partition, offset })) {
       const isFuture = timestampMs > link.brokers.world.clock.nowMs() + SKEW_MS;
       if (isFuture || timestampMs < createdAtMs - SKEW_MS) return undefined;
       if (++checked === CHECKED_RECORDS_MAX) break;

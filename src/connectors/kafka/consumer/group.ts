@@ -5,9 +5,9 @@ import {
   encodeConsumerProtocolSubscription,
   ProtocolError,
 } from "@platformatic/kafka";
-import { type Brokers, errorName, type Topic } from "../client/brokers.ts";
+import { type Brokers, errorName, type TopicMetadata } from "../client/brokers.ts";
 import { brokerErrorOf } from "../client/failure.ts";
-import type { Address } from "../client/wire.ts";
+import type { BrokerAddress } from "../client/wire.ts";
 
 const GROUP_KEY = 0;
 /**
@@ -19,7 +19,7 @@ const ASSIGNOR = "roundrobin";
 const REBALANCE_TIMEOUT_MS = 20_000;
 const REJOIN = /^(REBALANCE_IN_PROGRESS|ILLEGAL_GENERATION|UNKNOWN_MEMBER_ID)$/;
 
-export interface Commit {
+export interface OffsetCommit {
   readonly offset: number;
   readonly metadata: string;
 }
@@ -43,11 +43,11 @@ export function needsRejoin(error: unknown): boolean {
  * The client of a Kafka consumer group: reads and commits its offsets, and manages this node's
  * membership.
  */
-export class Group {
+export class ConsumerGroup {
   readonly #brokers: Brokers;
   readonly #id: string;
   readonly #member: Membership;
-  #coordinator: Address | undefined;
+  #coordinator: BrokerAddress | undefined;
   #generation = -1;
 
   constructor(brokers: Brokers, id: string, member: Membership = { memberId: "" }) {
@@ -57,7 +57,7 @@ export class Group {
   }
 
   /** Joins the group, and resolves with the partitions that are assigned to this member. */
-  async join(topic: Topic, sessionTimeoutMs: number): Promise<readonly number[]> {
+  async join(topic: TopicMetadata, sessionTimeoutMs: number): Promise<readonly number[]> {
     const coordinator = await this.#findCoordinator();
     // A change of the user data makes the coordinator rebalance, which is needed when partitions
     // are added.
@@ -92,7 +92,11 @@ export class Group {
     await this.#brokers.ask(await this.#findCoordinator(), "Heartbeat", ...this.#identity);
   }
 
-  async commit(topic: Topic, offsets: ReadonlyMap<number, number>, mark: string): Promise<void> {
+  async commit(
+    topic: TopicMetadata,
+    offsets: ReadonlyMap<number, number>,
+    mark: string,
+  ): Promise<void> {
     const partitions = [...offsets].map(([partitionIndex, offset]) => ({
       partitionIndex,
       committedOffset: BigInt(offset),
@@ -105,18 +109,18 @@ export class Group {
   }
 
   /** Returns the group's committed offsets by partition. This works without joining the group. */
-  async committed(topic: Topic): Promise<Map<number, Commit>> {
+  async committed(topic: TopicMetadata): Promise<Map<number, OffsetCommit>> {
     const topics = [{ name: topic.name, partitionIndexes: [...topic.leaders.keys()] }];
-    const asked = [{ groupId: this.#id, memberEpoch: -1, topics }];
+    const groups = [{ groupId: this.#id, memberEpoch: -1, topics }];
     const answer = await this.#brokers.ask(
       await this.#findCoordinator(),
       "OffsetFetch",
-      asked,
+      groups,
       false,
     );
     // Before version 8, the response is for a single group and has no `groups` list.
     const [found] = (answer.groups[0] ?? (answer as unknown as (typeof answer.groups)[0])).topics;
-    const commits = new Map<number, Commit>();
+    const commits = new Map<number, OffsetCommit>();
     for (const { partitionIndex, committedOffset, metadata } of found?.partitions ?? []) {
       const offset = Number(committedOffset);
       if (offset >= 0) commits.set(partitionIndex, { offset, metadata: metadata ?? "" });
@@ -137,7 +141,7 @@ export class Group {
     return [this.#id, this.#generation, this.#member.memberId, null] as const;
   }
 
-  async #findCoordinator(): Promise<Address> {
+  async #findCoordinator(): Promise<BrokerAddress> {
     this.#coordinator ??= await this.#brokers.askAny(async (address) => {
       const answer = await this.#brokers.ask(address, "FindCoordinator", GROUP_KEY, [this.#id]);
       const { host = "", port = 0 } = answer.coordinators[0] ?? {};

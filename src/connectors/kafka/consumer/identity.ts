@@ -3,10 +3,10 @@
  * metadata from that.
  */
 import type { Subscription } from "#connectors/subscriptions/source";
-import { NO_ID, type Topic } from "../client/brokers.ts";
+import { NO_TOPIC_ID, type TopicMetadata } from "../client/brokers.ts";
 
 /** The `identity` of a subscription. */
-export type Identity = {
+export type TopicIdentity = {
   /** The id of the Kafka cluster, or empty if it is unknown. */
   readonly cluster: string;
   /** The id of the topic, or empty while the topic does not exist. */
@@ -20,19 +20,19 @@ export type Identity = {
 
 type Identified = Pick<Subscription, "identity">;
 
-export function identityOf({ identity }: Identified): Identity | undefined {
-  return identity as Identity | undefined;
+export function identityOf({ identity }: Identified): TopicIdentity | undefined {
+  return identity as TopicIdentity | undefined;
 }
 
-export function identify({ clusterId, id }: Topic): Identity {
+export function identify({ clusterId, id }: TopicMetadata): TopicIdentity {
   return { cluster: clusterId, topic: id };
 }
 
 /** Returns whether the subscription's stored position belongs to exactly this topic. */
-export function isPlacedIn(subscription: Identified, { id, clusterId }: Topic): boolean {
+export function hasPositionIn(subscription: Identified, { id, clusterId }: TopicMetadata): boolean {
   const { cluster, topic = "" } = identityOf(subscription) ?? {};
   // While brokers are being upgraded, some report a topic's id and others do not.
-  return topic !== "" && (id === NO_ID ? clusterId === cluster : id === topic);
+  return topic !== "" && (id === NO_TOPIC_ID ? clusterId === cluster : id === topic);
 }
 
 /** Returns the topic id that the subscription's stream names contain. */
@@ -59,7 +59,7 @@ export function startOffsetsOf(subscription: Identified, offsets: ReadonlyMap<nu
 }
 
 /** Returns the metadata that Stet attaches to its offset commits. */
-export function markOf(subscription: Subscription): string {
+export function commitMetadataOf(subscription: Subscription): string {
   const { id, generation, restoredIn } = subscription;
   const cluster = restoredIn === undefined ? "" : `${restoredIn} `;
   return `stet ${id} ${generation} ${cluster}${streamIdOf(subscription)}`;
@@ -69,6 +69,6 @@ export function markOf(subscription: Subscription): string {
  * Returns the stream id in a commit's metadata, or undefined if this subscription did not make the
  * commit.
  */
-export function idOfMark({ id }: Subscription, metadata: string): string | undefined {
+export function streamIdOfCommit({ id }: Subscription, metadata: string): string | undefined {
   return metadata.startsWith(`stet ${id} `) ? metadata.split(" ").at(-1) : undefined;
 }

@@ -2,34 +2,34 @@ import { withTimeout } from "#async/sleep";
 import { maskSecrets, revealOptions } from "#base/secret-options";
 import { invalidSubscription } from "#connectors/subscriptions/sink";
 import type {
-  Intake,
   NewSubscription,
-  Placement,
-  Progress,
+  ProgressQueries,
   RunningSource,
   SeekTarget,
+  SourceContext,
   SourceKind,
   StreamStatus,
   Subscription,
+  SubscriptionPosition,
 } from "#connectors/subscriptions/source";
 import { ServerError } from "#core/errors/index";
-import type { Topic } from "../client/brokers.ts";
-import { type Outbound, openBrokers } from "../client/client-settings.ts";
-import { unavailable } from "../client/failure.ts";
+import type { TopicMetadata } from "../client/brokers.ts";
+import { type KafkaOutbound, openBrokers } from "../client/client-settings.ts";
+import { kafkaUnavailableError } from "../client/failure.ts";
 import type { KafkaCluster, KafkaClusters } from "../cluster-registry.ts";
 import {
   checkProperties,
   choiceOf,
-  findIneffective,
+  findIneffectiveProperties,
   invalidProperty,
-  overlay,
-  type Properties,
+  type KafkaProperties,
+  mergeProperties,
 } from "../properties.ts";
 import { Consumer } from "./consumer.ts";
-import { placeAtEnd, startsEarliest } from "./first-place.ts";
-import { Group, type Membership } from "./group.ts";
-import type { Connections, Link } from "./link.ts";
-import { measure, seek } from "./seek.ts";
+import { positionAtEnd, startsEarliest } from "./first-place.ts";
+import { ConsumerGroup, type Membership } from "./group.ts";
+import type { KafkaConnections, SubscriptionClient } from "./link.ts";
+import { measureLag, seek } from "./seek.ts";
 
 const SOURCE = /^kafka:\/\/([\w.~-]+)\/([\w.-]{1,249})$/;
 /**
@@ -37,12 +37,12 @@ const SOURCE = /^kafka:\/\/([\w.~-]+)\/([\w.-]{1,249})$/;
  * subscription could send the cluster's secrets elsewhere, or use the node's files and AWS
  * profiles.
  */
-const OF_CLUSTER = /servers$|broker\.list$|\.url$|\.location$|oauthbearer\.config$/;
+const CLUSTER_ONLY_PROPERTIES = /servers$|broker\.list$|\.url$|\.location$|oauthbearer\.config$/;
 /**
  * Properties that a subscription may not set if its cluster uses TLS, because they could expose the
  * cluster's password.
  */
-const OF_TLS = /certificate\.verification$|identification\.algorithm$|ca\.pem$/;
+const TLS_VERIFY_PROPERTIES = /certificate\.verification$|identification\.algorithm$|ca\.pem$/;
 const TOPIC = /^[\w.-]{1,249}$/;
 /** Maximum time that the creation of a subscription waits for the brokers. */
 const BEGIN_WAIT_MS = 5_000;
@@ -53,9 +53,9 @@ export class KafkaSource implements SourceKind {
   readonly runsOn = "every-node";
   readonly namesTargets = false;
   readonly #clusters: KafkaClusters;
-  readonly #outbound: Outbound;
+  readonly #outbound: KafkaOutbound;
 
-  constructor(clusters: KafkaClusters, outbound: Outbound) {
+  constructor(clusters: KafkaClusters, outbound: KafkaOutbound) {
     this.#clusters = clusters;
     this.#outbound = outbound;
   }
@@ -75,10 +75,10 @@ export class KafkaSource implements SourceKind {
     return { source, options: { ...wanted.options, ...filled } };
   }
 
-  start(subscription: Subscription, intake: Intake): RunningSource {
+  start(subscription: Subscription, intake: SourceContext): RunningSource {
     // Assume `sasl_ssl` to suppress warnings about the protocol, which the cluster's properties
     // set.
-    for (const note of findIneffective({
+    for (const note of findIneffectiveProperties({
       "security.protocol": "sasl_ssl",
       ...maskSecrets(subscription.options),
     })) {
@@ -99,49 +99,53 @@ export class KafkaSource implements SourceKind {
    * Fixes `latest` as the end of each partition at creation, regardless of when a node begins to
    * read.
    */
-  async begin(subscription: NewSubscription): Promise<Placement | undefined> {
+  async begin(subscription: NewSubscription): Promise<SubscriptionPosition | undefined> {
     if (startsEarliest(this.#clusterOf(subscription))) return undefined;
     // Ignore connection errors here: the readers report them later.
     const connections = await this.#connect(subscription).catch(() => undefined);
     if (connections === undefined) return undefined;
-    const placed = placeAtEnd(connections, partsOf(subscription.source).topic).catch(
+    const positioned = positionAtEnd(connections, partsOf(subscription.source).topic).catch(
       () => undefined,
     );
-    const placement = await withTimeout(this.#outbound.world.scheduler, BEGIN_WAIT_MS, placed);
+    const placement = await withTimeout(this.#outbound.world.scheduler, BEGIN_WAIT_MS, positioned);
     await connections.brokers.close();
     return placement;
   }
 
-  seek(subscription: Subscription, target: SeekTarget, progress: Progress): Promise<Placement> {
+  seek(
+    subscription: Subscription,
+    target: SeekTarget,
+    progress: ProgressQueries,
+  ): Promise<SubscriptionPosition> {
     return this.#ask(subscription, progress, (link, topic) => seek(link, topic, target));
   }
 
-  measure(subscription: Subscription, progress: Progress): Promise<readonly StreamStatus[]> {
-    return this.#ask(subscription, progress, measure);
+  measure(subscription: Subscription, progress: ProgressQueries): Promise<readonly StreamStatus[]> {
+    return this.#ask(subscription, progress, measureLag);
   }
 
   /** Runs a query on temporary connections, without joining the group. */
   async #ask<Result>(
     subscription: Subscription,
-    progress: Progress,
-    ask: (link: Link, topic: Topic) => Promise<Result>,
+    progress: ProgressQueries,
+    ask: (link: SubscriptionClient, topic: TopicMetadata) => Promise<Result>,
   ): Promise<Result> {
     const { cluster, topic } = partsOf(subscription.source);
     const link = { ...(await this.#connect(subscription)), subscription, progress };
     try {
       return await ask(link, await link.brokers.describe(topic));
     } catch (error) {
-      throw error instanceof ServerError ? error : unavailable(cluster, error);
+      throw error instanceof ServerError ? error : kafkaUnavailableError(cluster, error);
     } finally {
       await link.brokers.close();
     }
   }
 
-  async #connect(subscription: NewSubscription, member?: Membership): Promise<Connections> {
+  async #connect(subscription: NewSubscription, member?: Membership): Promise<KafkaConnections> {
     const cluster = this.#clusterOf(subscription);
     const { properties } = cluster;
     const brokers = await openBrokers(cluster, this.#outbound);
-    const group = new Group(brokers, properties["group.id"] ?? subscription.id, member);
+    const group = new ConsumerGroup(brokers, properties["group.id"] ?? subscription.id, member);
     return { properties, brokers, group };
   }
 
@@ -157,17 +161,19 @@ export class KafkaSource implements SourceKind {
       const text = `Kafka cluster '${name}' not found. Available clusters: [${known.join(", ")}]`;
       throw new ServerError("INVALID_ARGUMENT", text);
     }
-    const properties = overlay(cluster.properties, revealOptions(options));
+    const properties = mergeProperties(cluster.properties, revealOptions(options));
     const taken =
       Object.keys(options).find(
-        (key) => OF_CLUSTER.test(key) || (usesTls(cluster.properties) && OF_TLS.test(key)),
+        (key) =>
+          CLUSTER_ONLY_PROPERTIES.test(key) ||
+          (usesTls(cluster.properties) && TLS_VERIFY_PROPERTIES.test(key)),
       ) ?? weakened(cluster.properties, properties);
     if (taken !== undefined) throw invalidProperty(taken, "belongs to the cluster: set it there");
     return { ...cluster, properties };
   }
 }
 
-function usesTls(properties: Properties): boolean {
+function usesTls(properties: KafkaProperties): boolean {
   return choiceOf(properties, "security.protocol").endsWith("ssl");
 }
 
@@ -175,10 +181,11 @@ function usesTls(properties: Properties): boolean {
  * Returns the option, if any, with which a subscription would send its cluster's password
  * unprotected.
  */
-function weakened(cluster: Properties, own: Properties): string | undefined {
+function weakened(cluster: KafkaProperties, own: KafkaProperties): string | undefined {
   if (usesTls(own)) return undefined;
   if (usesTls(cluster)) return "security.protocol";
-  const isPlain = (properties: Properties) => choiceOf(properties, "sasl.mechanism") === "plain";
+  const isPlain = (properties: KafkaProperties) =>
+    choiceOf(properties, "sasl.mechanism") === "plain";
   const isShared = own["sasl.password"] === cluster["sasl.password"];
   return isShared && isPlain(own) && !isPlain(cluster) ? "sasl.mechanism" : undefined;
 }
@@ -191,7 +198,7 @@ function partsOf(source: string): { readonly cluster: string; readonly topic: st
   );
 }
 
-function checkPoisonPolicy(properties: Properties, topic: string): void {
+function checkPoisonPolicy(properties: KafkaProperties, topic: string): void {
   if (choiceOf(properties, "stet.poison") !== "dead-letter") return;
   const target = properties["stet.dead.letter.topic"] ?? "";
   if (TOPIC.test(target) && target !== topic) return;

@@ -3,35 +3,35 @@
  * the topic.
  */
 import { crc32 } from "node:zlib";
-import type { Standing } from "#connectors/subscriptions/source";
+import type { StreamProgress } from "#connectors/subscriptions/source";
 import type { KafkaRecord } from "../client/batch-reader.ts";
 
-export interface Landmark {
+export interface RecordFingerprint {
   readonly offset: number;
   readonly timestampMs: number;
   /** A checksum of key and value. It omits headers, since tools that copy topics may add some. */
   readonly checksum: number;
 }
 
-export function landmarkOf({ offset, timestampMs, key, value }: KafkaRecord): Landmark {
+export function fingerprintOf({ offset, timestampMs, key, value }: KafkaRecord): RecordFingerprint {
   const checksum = crc32(value ?? "", crc32(key ?? "", key?.length ?? 0));
   return { offset, timestampMs, checksum };
 }
 
 /** Returns whether a record matches a fingerprint, regardless of its offset. */
-export function isRecordOf(landmark: Landmark, record: KafkaRecord): boolean {
-  const hasTime = record.timestampMs === landmark.timestampMs;
-  return hasTime && landmarkOf(record).checksum === landmark.checksum;
+export function matchesFingerprint(fingerprint: RecordFingerprint, record: KafkaRecord): boolean {
+  const hasTime = record.timestampMs === fingerprint.timestampMs;
+  return hasTime && fingerprintOf(record).checksum === fingerprint.checksum;
 }
 
 /** Encodes a fingerprint in the form that Stet's partitions store. */
-export function printLandmark({ offset, timestampMs, checksum }: Landmark): string {
+export function printFingerprint({ offset, timestampMs, checksum }: RecordFingerprint): string {
   return `${offset} ${timestampMs} ${checksum}`;
 }
 
 /** Returns the fingerprint with the highest offset that any of Stet's partitions has stored. */
-export function latestLandmark({ landmarks }: Standing): Landmark | undefined {
-  const all = landmarks.map((text) => {
+export function latestFingerprint({ fingerprints }: StreamProgress): RecordFingerprint | undefined {
+  const all = fingerprints.map((text) => {
     const [offset = 0, timestampMs = 0, checksum = 0] = text.split(" ").map(Number);
     return { offset, timestampMs, checksum };
   });
@@ -42,9 +42,10 @@ export function latestLandmark({ landmarks }: Standing): Landmark | undefined {
  * Returns the latest fingerprint, provided that all records up to it are processed and no later
  * record has become a call.
  */
-export function finalLandmark(standing: Standing): Landmark | undefined {
+export function finalFingerprint(standing: StreamProgress): RecordFingerprint | undefined {
   const { highestOffset = -1, resumeOffset = 0 } = standing;
-  const landmark = latestLandmark(standing);
-  const isFinal = landmark && highestOffset <= landmark.offset && landmark.offset < resumeOffset;
-  return isFinal ? landmark : undefined;
+  const fingerprint = latestFingerprint(standing);
+  const isFinal =
+    fingerprint && highestOffset <= fingerprint.offset && fingerprint.offset < resumeOffset;
+  return isFinal ? fingerprint : undefined;
 }

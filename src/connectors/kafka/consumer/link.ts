@@ -1,31 +1,31 @@
 /** A subscription's Kafka connections, and helpers that read offsets and records through them. */
-import type { Progress, Subscription } from "#connectors/subscriptions/source";
+import type { ProgressQueries, Subscription } from "#connectors/subscriptions/source";
 import type { KafkaRecord } from "../client/batch-reader.ts";
-import type { Brokers, Topic } from "../client/brokers.ts";
-import { type Fetched, fetchRecords } from "../client/fetch-records.ts";
+import type { Brokers, TopicMetadata } from "../client/brokers.ts";
+import { type FetchedPartition, fetchRecords } from "../client/fetch-records.ts";
 import { listOffsets } from "../client/offsets.ts";
-import { choiceOf, numberOf, type Properties } from "../properties.ts";
-import type { Group } from "./group.ts";
-import { Unpacking } from "./unpacking.ts";
+import { choiceOf, type KafkaProperties, numberOf } from "../properties.ts";
+import type { ConsumerGroup } from "./group.ts";
+import { BatchUnpacker } from "./unpacking.ts";
 
 /** The Kafka clients of a subscription. Only these are available while it is being created. */
-export interface Connections {
+export interface KafkaConnections {
   /** The cluster's properties, overridden by the subscription's options. */
-  readonly properties: Properties;
+  readonly properties: KafkaProperties;
   readonly brokers: Brokers;
-  readonly group: Group;
+  readonly group: ConsumerGroup;
 }
 
-export interface Link extends Connections {
+export interface SubscriptionClient extends KafkaConnections {
   readonly subscription: Subscription;
-  readonly progress: Progress;
+  readonly progress: ProgressQueries;
 }
 
-export function partitionsOf({ leaders }: Topic): number[] {
+export function partitionsOf({ leaders }: TopicMetadata): number[] {
   return [...leaders.keys()];
 }
 
-function readsUncommitted({ properties }: Connections): boolean {
+function readsUncommitted({ properties }: KafkaConnections): boolean {
   return choiceOf(properties, "isolation.level") === "read_uncommitted";
 }
 
@@ -33,22 +33,22 @@ function readsUncommitted({ properties }: Connections): boolean {
  * Returns the offset of the first record at or after `at` for the given partitions, by default all.
  */
 export function offsetsAt(
-  link: Connections,
-  topic: Topic,
+  link: KafkaConnections,
+  topic: TopicMetadata,
   at: number,
   partitions: readonly number[] = partitionsOf(topic),
 ): Promise<Map<number, number>> {
-  const question = { partitions, at, readsUncommitted: readsUncommitted(link) };
-  return listOffsets(link.brokers, topic, question);
+  const query = { partitions, at, readsUncommitted: readsUncommitted(link) };
+  return listOffsets(link.brokers, topic, query);
 }
 
 /** @param positions the offsets to fetch from, in partitions that have the same leader */
 export function fetchAt(
-  link: Connections,
-  topic: Topic,
+  link: KafkaConnections,
+  topic: TopicMetadata,
   positions: readonly { readonly partition: number; readonly offset: number }[],
   waitMs: number,
-): Promise<Fetched[]> {
+): Promise<FetchedPartition[]> {
   return fetchRecords(link.brokers, topic, {
     ...{ positions, waitMs, readsUncommitted: readsUncommitted(link) },
     partitionBytes: numberOf(link.properties, "max.partition.fetch.bytes"),
@@ -57,12 +57,12 @@ export function fetchAt(
 }
 
 /** Yields the records of a partition from an offset up to its current end. */
-export async function* scan(
-  link: Connections,
-  topic: Topic,
+export async function* scanPartition(
+  link: KafkaConnections,
+  topic: TopicMetadata,
   start: { readonly partition: number; readonly offset: number },
 ): AsyncGenerator<KafkaRecord> {
-  const unpacking = new Unpacking(link.brokers.world.scheduler);
+  const unpacking = new BatchUnpacker(link.brokers.world.scheduler);
   for (let { offset } = start, end = Number.POSITIVE_INFINITY; offset < end; ) {
     const [fetched] = await fetchAt(link, topic, [{ ...start, offset }], 0);
     if (fetched === undefined || fetched.error !== undefined) {

@@ -3,27 +3,27 @@
  * operator has to choose any position that is uncertain.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { Placement } from "#connectors/subscriptions/source";
+import type { SubscriptionPosition } from "#connectors/subscriptions/source";
 import { allows } from "#core/records/formats";
-import { NO_ID, type Topic } from "../client/brokers.ts";
+import { NO_TOPIC_ID, type TopicMetadata } from "../client/brokers.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
-import { type Compared, describeCompared, findInCopy } from "./find-in-copy.ts";
+import { describeComparison, findInCopy, type PartitionComparison } from "./find-in-copy.ts";
 import { findEndAtCreation, startsEarliest } from "./first-place.ts";
-import type { Commit } from "./group.ts";
+import type { OffsetCommit } from "./group.ts";
 import {
-  type Identity,
   identify,
   identityOf,
-  idOfMark,
   idOfStream,
   startOffsetsOf,
   streamIdOf,
+  streamIdOfCommit,
   streamOf,
+  type TopicIdentity,
 } from "./identity.ts";
-import { type Link, offsetsAt, partitionsOf } from "./link.ts";
-import { findStandings, positionOf } from "./positions.ts";
+import { offsetsAt, partitionsOf, type SubscriptionClient } from "./link.ts";
+import { findStreamProgress, positionOf } from "./positions.ts";
 
-export interface Finding extends Placement {
+export interface LocatedPosition extends SubscriptionPosition {
   /**
    * The partitions whose position an operator has to choose. They are missing from `startOffsets`.
    */
@@ -36,19 +36,22 @@ export interface Finding extends Placement {
 }
 
 /** The commits, streams and topic that a subscription has used so far. */
-export interface History {
-  readonly commits: ReadonlyMap<number, Commit>;
+export interface SubscriptionHistory {
+  readonly commits: ReadonlyMap<number, OffsetCommit>;
   /** All streams that were read or given a start offset, in any topic. */
   readonly streams: readonly string[];
   /** The topic that was read last, if it differs from the current one. */
-  readonly former: Identity | undefined;
+  readonly former: TopicIdentity | undefined;
 }
 
-export async function findHistory(link: Link, topic: Topic): Promise<History> {
+export async function findHistory(
+  link: SubscriptionClient,
+  topic: TopicMetadata,
+): Promise<SubscriptionHistory> {
   const { subscription, group, progress } = link;
   const commits = await group.committed(topic);
   const committed = [...commits].flatMap(([partition, { metadata }]) => {
-    const id = idOfMark(subscription, metadata);
+    const id = streamIdOfCommit(subscription, metadata);
     return id === undefined ? [] : `${partition}@${id}`;
   });
   const read = (await progress.streams()) ?? committed;
@@ -56,7 +59,7 @@ export async function findHistory(link: Link, topic: Topic): Promise<History> {
   const ids = streams.map(idOfStream);
   const identity = identityOf(subscription);
   // Nodes of format 4 read a topic without storing its identity.
-  const isRead = ids.includes(topic.id) && (topic.id !== NO_ID || !identity?.topic);
+  const isRead = ids.includes(topic.id) && (topic.id !== NO_TOPIC_ID || !identity?.topic);
   const last = committed.map(idOfStream).find((id) => ids.includes(id)) ?? ids.at(-1);
   const before = identity?.topic ? identity : last && { cluster: "", topic: last };
   return { commits, streams, former: isRead || !before ? undefined : before };
@@ -68,24 +71,32 @@ export async function findHistory(link: Link, topic: Topic): Promise<History> {
  * broker upgrade, the offsets stay valid. Otherwise the topic was recreated or is a copy, and
  * `move` compares it with the former one.
  */
-export async function locate(link: Link, topic: Topic, history: History): Promise<Finding> {
+export async function locate(
+  link: SubscriptionClient,
+  topic: TopicMetadata,
+  history: SubscriptionHistory,
+): Promise<LocatedPosition> {
   const { former } = history;
   if (former === undefined) return adopt(link, topic, history);
   if (!hasGotId(former, topic) || !allows(link.progress.format(), "kept-stream-names")) {
     return move(link, topic, { ...history, former });
   }
   const { startOffsets } = link.subscription;
-  const identity = { ...identify(topic), streams: NO_ID };
+  const identity = { ...identify(topic), streams: NO_TOPIC_ID };
   const note = "The topic has got an id, and is read on at the same offsets";
   return { identity, startOffsets, earlier: "kept", unknown: [], note };
 }
 
-function hasGotId(former: Identity, { clusterId }: Topic): boolean {
-  return former.topic === NO_ID && former.cluster === clusterId;
+function hasGotId(former: TopicIdentity, { clusterId }: TopicMetadata): boolean {
+  return former.topic === NO_TOPIC_ID && former.cluster === clusterId;
 }
 
 /** Finds the position in the subscription's first topic, or in a topic that it has read before. */
-async function adopt(link: Link, topic: Topic, { commits, streams }: History): Promise<Finding> {
+async function adopt(
+  link: SubscriptionClient,
+  topic: TopicMetadata,
+  { commits, streams }: SubscriptionHistory,
+): Promise<LocatedPosition> {
   const identity = identify(topic);
   const subscription = { ...link.subscription, identity };
   const before = identityOf(link.subscription);
@@ -96,7 +107,7 @@ async function adopt(link: Link, topic: Topic, { commits, streams }: History): P
   const isAllNew = before?.cluster === topic.clusterId || kept.length > 0;
   const isFresh = streams.length === 0 && subscription.restoredIn === undefined;
   const firsts = await offsetsAt(link, topic, EARLIEST);
-  const standings = await findStandings(link.progress, subscription, partitionsOf(topic));
+  const standings = await findStreamProgress(link.progress, subscription, partitionsOf(topic));
   const starts = new Map<number, number>();
   const unknown: number[] = [];
   let note: string | undefined;
@@ -128,26 +139,26 @@ async function adopt(link: Link, topic: Topic, { commits, streams }: History): P
  * uncertain are returned as unknown.
  */
 async function move(
-  link: Link,
-  topic: Topic,
-  { commits, streams, former }: History & { readonly former: Identity },
-): Promise<Finding> {
+  link: SubscriptionClient,
+  topic: TopicMetadata,
+  { commits, streams, former }: SubscriptionHistory & { readonly former: TopicIdentity },
+): Promise<LocatedPosition> {
   const identity = identify(topic);
   const before = { ...link.subscription, identity: former };
-  const isReplaced = former.cluster === topic.clusterId && former.topic !== NO_ID;
-  const ask = () => findStandings(link.progress, before, partitionsOf(topic));
+  const isReplaced = former.cluster === topic.clusterId && former.topic !== NO_TOPIC_ID;
+  const ask = () => findStreamProgress(link.progress, before, partitionsOf(topic));
   const standings = await ask();
   const [firsts, ends] = [
     await offsetsAt(link, topic, EARLIEST),
     await offsetsAt(link, topic, LATEST),
   ];
-  const all = [...standings].map(([partition, standing]): Compared => {
+  const all = [...standings].map(([partition, standing]): PartitionComparison => {
     const { highestOffset = -1, resumeOffset } = standing;
     const start = resumeOffset ?? before.startOffsets[streamOf(before, partition)] ?? 0;
     const { offset, metadata = "" } = commits.get(partition) ?? {};
     // Kafka deletes a topic's committed offsets with the topic, but Stet's last commit may have
     // arrived after that.
-    const isLate = isReplaced && idOfMark(before, metadata) !== undefined;
+    const isLate = isReplaced && streamIdOfCommit(before, metadata) !== undefined;
     return {
       ...{ partition, standing, formerOffset: Math.max(start, highestOffset + 1) },
       ...{ first: firsts.get(partition) ?? 0, end: ends.get(partition) ?? 0 },
@@ -187,11 +198,15 @@ async function move(
   };
 }
 
-function noteOnMove({ name, leaders }: Topic, unknown: Compared | undefined, count: number) {
+function noteOnMove(
+  { name, leaders }: TopicMetadata,
+  unknown: PartitionComparison | undefined,
+  count: number,
+) {
   if (unknown === undefined) return "The topic is a copy, and is read on behind the last call";
   const detail =
     count > leaders.length
       ? `It has ${leaders.length} partitions instead of ${count}`
-      : `${describeCompared(unknown)}. If this is a copy that has yet to catch up, resume later`;
+      : `${describeComparison(unknown)}. If this is a copy that has yet to catch up, resume later`;
   return `The topic '${name}' is not the one that was read. ${detail}`;
 }

@@ -1,40 +1,44 @@
 /** Determines where a subscription continues in each partition of its current topic. */
-import type { Progress, Standing, Subscription } from "#connectors/subscriptions/source";
-import type { Topic } from "../client/brokers.ts";
+import type {
+  ProgressQueries,
+  StreamProgress,
+  Subscription,
+} from "#connectors/subscriptions/source";
+import type { TopicMetadata } from "../client/brokers.ts";
 import { EARLIEST } from "../client/offsets.ts";
-import type { Commit } from "./group.ts";
-import { idOfMark, markOf, streamIdOf, streamOf } from "./identity.ts";
-import { finalLandmark, type Landmark, latestLandmark } from "./landmark.ts";
-import { type Link, offsetsAt, partitionsOf } from "./link.ts";
+import type { OffsetCommit } from "./group.ts";
+import { commitMetadataOf, streamIdOf, streamIdOfCommit, streamOf } from "./identity.ts";
+import { finalFingerprint, latestFingerprint, type RecordFingerprint } from "./landmark.ts";
+import { offsetsAt, partitionsOf, type SubscriptionClient } from "./link.ts";
 
 /** Limits concurrent queries, because each one adds a record to the log of every Stet partition. */
-const QUESTIONS_AT_ONCE = 32;
+const CONCURRENT_QUERIES_MAX = 32;
 
-export interface Position {
+export interface PartitionStart {
   readonly offset: number;
   /**
    * The fingerprint of a record that was read. The topic must still have the same record at that
    * offset.
    */
-  readonly landmark?: Landmark | undefined;
+  readonly fingerprint?: RecordFingerprint | undefined;
   /** True if there is no other record between the fingerprinted record and `offset`. */
-  readonly isAtLandmark?: boolean;
+  readonly isAtFingerprint?: boolean;
   /** Stet's own offset, if another program has moved the group's offset ahead of it. */
   readonly movedFrom?: number | undefined;
 }
 
 /** Queries Stet's partitions for the progress of each of these Kafka partitions. */
-export async function findStandings(
-  progress: Progress,
+export async function findStreamProgress(
+  progress: ProgressQueries,
   subscription: Pick<Subscription, "identity">,
   partitions: readonly number[],
-): Promise<Map<number, Standing>> {
-  const standings = new Map<number, Standing>();
-  for (let at = 0; at < partitions.length; at += QUESTIONS_AT_ONCE) {
-    const asked = partitions.slice(at, at + QUESTIONS_AT_ONCE).map(async (partition) => {
+): Promise<Map<number, StreamProgress>> {
+  const standings = new Map<number, StreamProgress>();
+  for (let at = 0; at < partitions.length; at += CONCURRENT_QUERIES_MAX) {
+    const queries = partitions.slice(at, at + CONCURRENT_QUERIES_MAX).map(async (partition) => {
       return [partition, await progress.standing(streamOf(subscription, partition))] as const;
     });
-    for (const [partition, standing] of await Promise.all(asked))
+    for (const [partition, standing] of await Promise.all(queries))
       standings.set(partition, standing);
   }
   return standings;
@@ -45,16 +49,20 @@ export async function findStandings(
  * harmless, since Stet's partitions drop duplicates.
  */
 export async function findPositions(
-  link: Link,
-  topic: Topic,
+  link: SubscriptionClient,
+  topic: TopicMetadata,
   partitions: readonly number[] = partitionsOf(topic),
-): Promise<Map<number, Position>> {
+): Promise<Map<number, PartitionStart>> {
   const { subscription, group, progress } = link;
   // Read the commits first: a reader that is still running commits only what Stet's partitions
   // already have.
   const commits = await group.committed(topic);
-  const positions = new Map<number, Position>();
-  for (const [partition, standing] of await findStandings(progress, subscription, partitions)) {
+  const positions = new Map<number, PartitionStart>();
+  for (const [partition, standing] of await findStreamProgress(
+    progress,
+    subscription,
+    partitions,
+  )) {
     const position = positionOf(subscription, partition, standing, commits.get(partition));
     if (position !== undefined) positions.set(partition, position);
   }
@@ -73,11 +81,11 @@ export async function findPositions(
 export function positionOf(
   subscription: Subscription,
   partition: number,
-  standing: Standing,
-  commit: Commit | undefined,
-): Position | undefined {
+  standing: StreamProgress,
+  commit: OffsetCommit | undefined,
+): PartitionStart | undefined {
   const { resumeOffset, highestOffset = -1 } = standing;
-  const own = commit?.metadata === markOf(subscription) ? commit.offset : undefined;
+  const own = commit?.metadata === commitMetadataOf(subscription) ? commit.offset : undefined;
   const others = own === undefined && follows(subscription, commit) ? commit?.offset : undefined;
   if (resumeOffset === undefined) {
     const offset = own ?? others ?? subscription.startOffsets[streamOf(subscription, partition)];
@@ -89,8 +97,8 @@ export function positionOf(
   const offset = Math.max(reached, others ?? 0);
   return {
     offset,
-    landmark: latestLandmark(standing),
-    isAtLandmark: offset === resumeOffset && finalLandmark(standing) !== undefined,
+    fingerprint: latestFingerprint(standing),
+    isAtFingerprint: offset === resumeOffset && finalFingerprint(standing) !== undefined,
     movedFrom: offset > reached ? reached : undefined,
   };
 }
@@ -100,8 +108,8 @@ export function positionOf(
  * subscription began, so that Stet can take over a group from other consumers. It does not count
  * after a seek or a restore.
  */
-function follows(subscription: Subscription, commit: Commit | undefined): boolean {
+function follows(subscription: Subscription, commit: OffsetCommit | undefined): boolean {
   if (subscription.generation > 1 || subscription.restoredIn !== undefined) return false;
   const streamId = streamIdOf(subscription);
-  return (idOfMark(subscription, commit?.metadata ?? "") ?? streamId) === streamId;
+  return (streamIdOfCommit(subscription, commit?.metadata ?? "") ?? streamId) === streamId;
 }

@@ -1,22 +1,26 @@
 /** Seeks and measures the lag for a subscription that no node is reading. */
 
-import type { Placement, SeekTarget, StreamStatus } from "#connectors/subscriptions/source";
+import type {
+  SeekTarget,
+  StreamStatus,
+  SubscriptionPosition,
+} from "#connectors/subscriptions/source";
 import { ServerError } from "#core/errors/index";
-import type { Topic } from "../client/brokers.ts";
+import type { TopicMetadata } from "../client/brokers.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
-import { identify, isPlacedIn, startOffsetsOf, streamOf } from "./identity.ts";
-import { type Link, offsetsAt, partitionsOf } from "./link.ts";
-import { type Finding, findHistory, locate } from "./locate.ts";
+import { hasPositionIn, identify, startOffsetsOf, streamOf } from "./identity.ts";
+import { offsetsAt, partitionsOf, type SubscriptionClient } from "./link.ts";
+import { findHistory, type LocatedPosition, locate } from "./locate.ts";
 import { findPositions } from "./positions.ts";
 
 /** A stream name for seeks that selects all partitions whose position an operator has to choose. */
-export const UNKNOWN = "unknown";
+export const UNKNOWN_STREAM = "unknown";
 
 export async function seek(
-  link: Link,
-  topic: Topic,
+  link: SubscriptionClient,
+  topic: TopicMetadata,
   { to, stream }: SeekTarget,
-): Promise<Placement> {
+): Promise<SubscriptionPosition> {
   const all = partitionsOf(topic);
   // Seeking all streams must work even while Stet's partitions refuse the subscription, so it does
   // not query them.
@@ -25,15 +29,17 @@ export async function seek(
     const offsets = await resolveTarget(link, topic, to, all);
     return { identity, startOffsets: startOffsetsOf({ identity }, offsets), earlier: "void" };
   }
-  const finding = await findPlace(link, topic);
+  const finding = await findPosition(link, topic);
   const { identity, earlier, unknown } = finding;
-  const moved = stream === UNKNOWN ? unknown : all.filter((each) => stream === `${each}`);
+  const moved = stream === UNKNOWN_STREAM ? unknown : all.filter((each) => stream === `${each}`);
   if (moved.length === 0) {
-    if (stream === UNKNOWN) throw badSeek("Stet knows its place in every partition");
+    if (stream === UNKNOWN_STREAM) throw badSeek("Stet knows its place in every partition");
     throw badSeek(`The topic '${topic.name}' has the partitions 0 to ${all.length - 1}`);
   }
   if (unknown.some((partition) => !moved.includes(partition))) {
-    throw badSeek(`Other partitions have no place either: seek the stream "${UNKNOWN}" first`);
+    throw badSeek(
+      `Other partitions have no place either: seek the stream "${UNKNOWN_STREAM}" first`,
+    );
   }
   const others = all.filter((partition) => !moved.includes(partition));
   const offsets = new Map([
@@ -43,12 +49,16 @@ export async function seek(
   return { identity, startOffsets: startOffsetsOf(finding, offsets), earlier };
 }
 
-export async function measure(link: Link, topic: Topic): Promise<readonly StreamStatus[]> {
+export async function measureLag(
+  link: SubscriptionClient,
+  topic: TopicMetadata,
+): Promise<readonly StreamStatus[]> {
   const all = partitionsOf(topic);
   // Searching a different topic for the position is too expensive for a status request.
   const isElsewhere =
-    !isPlacedIn(link.subscription, topic) && (await findHistory(link, topic)).former !== undefined;
-  const finding = isElsewhere ? undefined : await findPlace(link, topic);
+    !hasPositionIn(link.subscription, topic) &&
+    (await findHistory(link, topic)).former !== undefined;
+  const finding = isElsewhere ? undefined : await findPosition(link, topic);
   const known = all.filter((partition) => !finding?.unknown.includes(partition));
   const offsets = finding && (await offsetsBy(finding, link, topic, known));
   const ends = await offsetsAt(link, topic, LATEST);
@@ -59,22 +69,26 @@ export async function measure(link: Link, topic: Topic): Promise<readonly Stream
   });
 }
 
-async function findPlace(link: Link, topic: Topic): Promise<Finding> {
+async function findPosition(
+  link: SubscriptionClient,
+  topic: TopicMetadata,
+): Promise<LocatedPosition> {
   const { identity = {}, startOffsets } = link.subscription;
-  if (!isPlacedIn({ identity }, topic)) return locate(link, topic, await findHistory(link, topic));
+  if (!hasPositionIn({ identity }, topic))
+    return locate(link, topic, await findHistory(link, topic));
   return { identity, startOffsets, earlier: "kept", unknown: [], note: undefined };
 }
 
 /** Returns the offsets at which readers would start in the given partitions. */
 async function offsetsBy(
-  place: Placement,
-  link: Link,
-  topic: Topic,
+  position: SubscriptionPosition,
+  link: SubscriptionClient,
+  topic: TopicMetadata,
   partitions: readonly number[],
 ) {
-  const { identity, startOffsets, earlier } = place;
+  const { identity, startOffsets, earlier } = position;
   if (earlier !== "kept") {
-    return new Map(partitions.map((each) => [each, startOffsets[streamOf(place, each)] ?? 0]));
+    return new Map(partitions.map((each) => [each, startOffsets[streamOf(position, each)] ?? 0]));
   }
   const subscription = { ...link.subscription, identity, startOffsets };
   const positions = await findPositions({ ...link, subscription }, topic, partitions);
@@ -82,8 +96,8 @@ async function offsetsBy(
 }
 
 async function resolveTarget(
-  link: Link,
-  topic: Topic,
+  link: SubscriptionClient,
+  topic: TopicMetadata,
   to: SeekTarget["to"],
   partitions: readonly number[],
 ): Promise<Map<number, number>> {

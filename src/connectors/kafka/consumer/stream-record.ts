@@ -5,7 +5,7 @@ import type { KafkaRecord } from "../client/batch-reader.ts";
 const EMPTY = new Uint8Array();
 
 /** The subscription, topic and partition that a record comes from. */
-export interface Origin {
+export interface RecordOrigin {
   readonly subscriptionId: string;
   readonly topic: string;
   readonly partition: number;
@@ -15,7 +15,7 @@ export interface Origin {
  * Converts a Kafka record for delivery. The record's headers get a prefix, so that they cannot
  * impersonate the headers that Stet adds.
  */
-export function streamRecordOf(record: KafkaRecord, origin: Origin): StreamRecord {
+export function streamRecordOf(record: KafkaRecord, origin: RecordOrigin): StreamRecord {
   const { offset, key, value } = record;
   const headers: [string, string][] = [
     ["kafka.offset", String(offset)],

@@ -1,21 +1,30 @@
 import { backoffMs } from "#async/backoff";
 import type { ScheduledCall } from "#base/clock";
-import type { Intake, Place, StreamStatus } from "#connectors/subscriptions/source";
+import type {
+  SourceContext,
+  SourceStreamPosition,
+  StreamStatus,
+} from "#connectors/subscriptions/source";
 import {
   type BatchReader,
   type KafkaRecord,
   UnreadableBatchError,
 } from "../client/batch-reader.ts";
-import type { Topic } from "../client/brokers.ts";
+import type { TopicMetadata } from "../client/brokers.ts";
 import { describeFailure } from "../client/failure.ts";
-import type { Fetched } from "../client/fetch-records.ts";
+import type { FetchedPartition } from "../client/fetch-records.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
 import { nameOf } from "../client/wire.ts";
-import { Delivery } from "./delivery.ts";
-import { isRecordOf, type Landmark, landmarkOf, printLandmark } from "./landmark.ts";
-import { fetchAt, type Link, offsetsAt } from "./link.ts";
-import type { Position } from "./positions.ts";
-import { Unpacking } from "./unpacking.ts";
+import { RecordDelivery } from "./delivery.ts";
+import {
+  fingerprintOf,
+  matchesFingerprint,
+  printFingerprint,
+  type RecordFingerprint,
+} from "./landmark.ts";
+import { fetchAt, offsetsAt, type SubscriptionClient } from "./link.ts";
+import type { PartitionStart } from "./positions.ts";
+import { BatchUnpacker } from "./unpacking.ts";
 
 /**
  * No fetch starts while more than this many fetched (compressed) bytes are waiting to become
@@ -37,9 +46,9 @@ interface Cursor {
   /** The next offset to deliver. All records before it are durable. */
   offset: number;
   /** The fingerprint of the last record before `offset`. */
-  last: Landmark | undefined;
+  last: RecordFingerprint | undefined;
   /** A fingerprint to verify: if the partition still has a record at that offset, it must match. */
-  expected: Landmark | undefined;
+  expected: RecordFingerprint | undefined;
   /**
    * Offsets to fetch before reading continues, in order to verify `expected` and to find `last`.
    */
@@ -52,10 +61,10 @@ interface Cursor {
 }
 
 export interface TopicReaderOptions {
-  readonly link: Link;
-  readonly intake: Intake;
-  readonly topic: Topic;
-  readonly positions: ReadonlyMap<number, Position>;
+  readonly link: SubscriptionClient;
+  readonly intake: SourceContext;
+  readonly topic: TopicMetadata;
+  readonly positions: ReadonlyMap<number, PartitionStart>;
   /**
    * The deliveries in progress by partition, including those of earlier readers. They never reject.
    */
@@ -74,30 +83,30 @@ export class TopicReader {
   /** True after a failed fetch, which suggests that the partitions' leaders have changed. */
   isStale = false;
   readonly #options: TopicReaderOptions;
-  readonly #delivery: Delivery;
-  readonly #unpacking: Unpacking;
+  readonly #delivery: RecordDelivery;
+  readonly #unpacking: BatchUnpacker;
   /**
    * The partitions that received records most recently come last, so that none starves when
    * responses are full.
    */
   readonly #cursors = new Map<number, Cursor>();
   readonly #fetching = new Set<string>();
-  #topic: Topic;
+  #topic: TopicMetadata;
   #heldBytes = 0;
   #isStopped = false;
 
   constructor(options: TopicReaderOptions) {
     this.#options = options;
     this.#topic = options.topic;
-    this.#delivery = new Delivery(options.link, options.intake);
-    this.#unpacking = new Unpacking(options.link.brokers.world.scheduler);
-    for (const [partition, { offset, landmark, isAtLandmark }] of options.positions) {
-      const last = isAtLandmark === true ? landmark : undefined;
+    this.#delivery = new RecordDelivery(options.link, options.intake);
+    this.#unpacking = new BatchUnpacker(options.link.brokers.world.scheduler);
+    for (const [partition, { offset, fingerprint, isAtFingerprint }] of options.positions) {
+      const last = isAtFingerprint === true ? fingerprint : undefined;
       // Probe two offsets back, since the previous offset may be a transaction marker.
       const before = last ? [] : [offset - 1, offset - 2].filter((each) => each >= 0);
-      const probes = [...(landmark ? [landmark.offset] : []), ...before];
+      const probes = [...(fingerprint ? [fingerprint.offset] : []), ...before];
       this.#cursors.set(partition, {
-        ...{ partition, offset, last, expected: landmark, probes },
+        ...{ partition, offset, last, expected: fingerprint, probes },
         ...{ end: undefined, isTaken: true, failures: 0 },
       });
     }
@@ -115,7 +124,7 @@ export class TopicReader {
     this.#isStopped = true;
     for (const { partition, timer } of this.#cursors.values()) {
       timer?.cancel();
-      this.#options.intake.trouble(String(partition), undefined);
+      this.#options.intake.reportProblem(String(partition), undefined);
     }
     await Promise.all(this.#options.deliveries.values());
   }
@@ -128,13 +137,13 @@ export class TopicReader {
    * Returns the current positions. It omits partitions whose fingerprint is not verified yet,
    * because a new position would overwrite that fingerprint.
    */
-  places(): Map<number, Place> {
+  positions(): Map<number, SourceStreamPosition> {
     const checked = [...this.#cursors.values()].filter(
       ({ expected, last }) => expected === undefined || expected === last,
     );
     return new Map(
       checked.map(({ partition, offset, last }) => {
-        return [partition, { offset, landmark: last && printLandmark(last) }];
+        return [partition, { offset, fingerprint: last && printFingerprint(last) }];
       }),
     );
   }
@@ -151,7 +160,7 @@ export class TopicReader {
    * Updates the leaders, and refreshes the end offsets of partitions that are behind, for their
    * lag.
    */
-  refresh(topic: Topic): void {
+  refresh(topic: TopicMetadata): void {
     this.#topic = topic;
     this.isStale = false;
     const behind = [...this.#cursors.values()].filter(({ offset, end }) => offset !== end);
@@ -209,12 +218,12 @@ export class TopicReader {
     this.#fetchWhatIsFree();
   }
 
-  #take(cursor: Cursor, { batches, bytes, endOffset, error }: Fetched): void {
+  #take(cursor: Cursor, { batches, bytes, endOffset, error }: FetchedPartition): void {
     const { partition, probes } = cursor;
     if (error === undefined) cursor.end = endOffset;
     const [probe] = probes;
     if (batches.isDone) {
-      if (probe === undefined) this.#clearTrouble(cursor);
+      if (probe === undefined) this.#clearProblem(cursor);
       // The probed record does not exist. Otherwise other partitions filled the response, and the
       // probe is repeated.
       else if (error !== undefined || probe >= endOffset) endProbe(cursor, undefined);
@@ -244,19 +253,19 @@ export class TopicReader {
    * undefined.
    */
   async #deliver(cursor: Cursor, batches: BatchReader): Promise<string | undefined> {
-    const place = { topic: this.#topic, partition: cursor.partition };
+    const source = { topic: this.#topic, partition: cursor.partition };
     const onProgress = (last: KafkaRecord) => {
       cursor.offset = last.offset + 1;
-      cursor.last = landmarkOf(last);
+      cursor.last = fingerprintOf(last);
     };
     try {
       for await (const { records, nextOffset } of this.#unpacking.slices(batches)) {
         if (this.#isStopped) break;
-        const obstacle = await this.#delivery.deliver(place, records, onProgress);
+        const obstacle = await this.#delivery.deliver(source, records, onProgress);
         cursor.offset = obstacle?.offset ?? nextOffset;
         if (obstacle !== undefined) return obstacle.problem;
         // Clear the problem now, because the rest of a large batch may take long.
-        if (records.length > 0) this.#clearTrouble(cursor);
+        if (records.length > 0) this.#clearProblem(cursor);
       }
     } catch (error) {
       if (!(error instanceof UnreadableBatchError)) throw error;
@@ -285,7 +294,7 @@ export class TopicReader {
       if (!(error instanceof UnreadableBatchError)) throw error;
     }
     if (this.#isStopped) return undefined;
-    if (record !== undefined && expected !== undefined && !isRecordOf(expected, record)) {
+    if (record !== undefined && expected !== undefined && !matchesFingerprint(expected, record)) {
       return this.#halt(
         cursor,
         `has another record at offset ${offset} than the one that was read`,
@@ -316,12 +325,13 @@ export class TopicReader {
   }
 
   #succeed(cursor: Cursor): void {
-    this.#clearTrouble(cursor);
+    this.#clearProblem(cursor);
     this.#release(cursor);
   }
 
-  #clearTrouble(cursor: Cursor): void {
-    if (cursor.failures > 0) this.#options.intake.trouble(String(cursor.partition), undefined);
+  #clearProblem(cursor: Cursor): void {
+    if (cursor.failures > 0)
+      this.#options.intake.reportProblem(String(cursor.partition), undefined);
     cursor.failures = 0;
   }
 
@@ -336,7 +346,7 @@ export class TopicReader {
     const delayMs = backoffMs(BACKOFF, cursor.failures);
     cursor.failures += 1;
     const { intake } = this.#options;
-    if (cursor.failures > QUIET_FAILURES) intake.trouble(String(cursor.partition), problem);
+    if (cursor.failures > QUIET_FAILURES) intake.reportProblem(String(cursor.partition), problem);
     this.#retryLater(cursor, delayMs);
   }
 
@@ -354,8 +364,8 @@ export class TopicReader {
     const { link, intake } = this.#options;
     const { partition, offset } = cursor;
     const ask = async (at: number) => {
-      const question = { ...link, properties: { "isolation.level": "read_uncommitted" } };
-      return (await offsetsAt(question, this.#topic, at, [partition])).get(partition) ?? offset;
+      const uncommitted = { ...link, properties: { "isolation.level": "read_uncommitted" } };
+      return (await offsetsAt(uncommitted, this.#topic, at, [partition])).get(partition) ?? offset;
     };
     try {
       const [first, end] = [await ask(EARLIEST), await ask(LATEST)];
@@ -384,7 +394,7 @@ function endProbe(cursor: Cursor, record: KafkaRecord | undefined): void {
   cursor.probes.shift();
   if (cursor.expected !== undefined) cursor.expected = undefined;
   else if (record !== undefined) {
-    cursor.last = landmarkOf(record);
+    cursor.last = fingerprintOf(record);
     cursor.probes = [];
   }
 }

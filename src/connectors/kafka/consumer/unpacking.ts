@@ -1,19 +1,19 @@
 import { Semaphore } from "#async/semaphore";
 import { sleep } from "#async/sleep";
 import type { Scheduler } from "#base/clock";
-import { type BatchReader, SLICE_BYTES, type Slice } from "../client/batch-reader.ts";
+import { type BatchReader, type RecordSlice, SLICE_BYTES } from "../client/batch-reader.ts";
 
 /** No further batch is decompressed while the slices in use exceed this size. */
 const USED_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Decompresses the batches of all partitions of a reader one at a time, within a memory limit. */
-export class Unpacking {
+export class BatchUnpacker {
   readonly #scheduler: Scheduler;
   #usedBytes = 0;
   /** Bytes read since the last yield to the event loop. */
   #busyBytes = 0;
   readonly #turns = new Semaphore();
-  #onRoom = (): void => undefined;
+  #onMemoryFreed = (): void => undefined;
 
   constructor(scheduler: Scheduler) {
     this.#scheduler = scheduler;
@@ -24,7 +24,7 @@ export class Unpacking {
    *
    * @throws UnreadableBatchError
    */
-  async *slices(batches: BatchReader): AsyncGenerator<Slice> {
+  async *slices(batches: BatchReader): AsyncGenerator<RecordSlice> {
     while (!batches.isDone) {
       const first = await this.#turns.run(() => this.#open(batches));
       try {
@@ -34,15 +34,15 @@ export class Unpacking {
         while (batches.isInBatch) yield await this.#read(batches);
       } finally {
         this.#usedBytes -= first.bytes;
-        this.#onRoom();
+        this.#onMemoryFreed();
       }
     }
   }
 
-  async #open(batches: BatchReader): Promise<Slice> {
+  async #open(batches: BatchReader): Promise<RecordSlice> {
     while (this.#usedBytes > USED_BYTES_MAX) {
       await new Promise<void>((resolve) => {
-        this.#onRoom = resolve;
+        this.#onMemoryFreed = resolve;
       });
     }
     const slice = await this.#read(batches);
@@ -50,7 +50,7 @@ export class Unpacking {
     return slice;
   }
 
-  async #read(batches: BatchReader): Promise<Slice> {
+  async #read(batches: BatchReader): Promise<RecordSlice> {
     if (this.#busyBytes >= SLICE_BYTES) {
       await sleep(this.#scheduler, 0);
       this.#busyBytes = 0;

@@ -3,7 +3,7 @@ import { encodeJson } from "#base/json-bytes";
 import { decode } from "#base/wire-codec";
 import { eventOf, type FeedEvent, printEvent } from "#connectors/change-feed/feed-event";
 import { sinkOf } from "#connectors/change-feed/feed-partitions";
-import { DEFAULT_CHOICES, SETTINGS_DOCUMENT } from "#connectors/change-feed/settings";
+import { DEFAULT_FEED_SETTINGS, SETTINGS_DOCUMENT } from "#connectors/change-feed/settings";
 import { changeRowCodec } from "#core/records/change-codec";
 import { type ChangeLogHead, type ChangeSink, endOfChanges } from "#core/state-machine/index";
 import type { TestPartition } from "#fixtures/partition";
@@ -21,7 +21,7 @@ async function withFeed(partitionCount: number) {
     kafka: { cluster: "main", topic: "changes" },
     export: { destination: FILES, at: "00:00" },
   };
-  const settings = { ...DEFAULT_CHOICES, feedId: SETTINGS.feedId, ...destinations };
+  const settings = { ...DEFAULT_FEED_SETTINGS, feedId: SETTINGS.feedId, ...destinations };
   const contents = encodeJson({ version: 1, revision: 5, settings });
   cluster.documents = [{ name: SETTINGS_DOCUMENT, contents }];
   await cluster.applyEverywhere(configure(5, SETTINGS));

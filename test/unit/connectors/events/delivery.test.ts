@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { revealedJson, Secret } from "#base/secret";
-import { DEFAULT_SETTINGS, rotated } from "#connectors/events/event-book";
+import { DEFAULT_SETTINGS, rotateSecrets } from "#connectors/events/event-book";
 import { eventOf } from "#connectors/events/outgoing-event";
 import { nextDelayMs } from "#connectors/events/retry";
 import { END_NOTICE_HEADER } from "#core/model/index";
@@ -55,9 +55,7 @@ test("a rotation drops expired secrets, and never prolongs one", () => {
   const [a, b, c, d] = [new Secret("a"), new Secret("b"), new Secret("c"), new Secret("d")];
   const secrets = [{ text: c }, { text: b, expiresAtMs: 150 }, { text: a, expiresAtMs: 100 }];
 
-  expect(JSON.parse(revealedJson(rotated(secrets, d, { nowMs: 100, overlapMs: 100 })))).toEqual([
-    { text: "d" },
-    { text: "c", expiresAtMs: 200 },
-    { text: "b", expiresAtMs: 150 },
-  ]);
+  expect(
+    JSON.parse(revealedJson(rotateSecrets(secrets, d, { nowMs: 100, overlapMs: 100 }))),
+  ).toEqual([{ text: "d" }, { text: "c", expiresAtMs: 200 }, { text: "b", expiresAtMs: 150 }]);
 });

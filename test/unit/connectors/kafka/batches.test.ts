@@ -5,9 +5,9 @@ import {
   type MessageRecord,
 } from "@platformatic/kafka";
 import { expect, test } from "vitest";
-import { BatchReader, type Slice } from "#connectors/kafka/client/batch-reader";
+import { BatchReader, type RecordSlice } from "#connectors/kafka/client/batch-reader";
 import { DECOMPRESSORS } from "#connectors/kafka/client/decompress";
-import { Unpacking } from "#connectors/kafka/consumer/unpacking";
+import { BatchUnpacker } from "#connectors/kafka/consumer/unpacking";
 
 const MIB = 1024 * 1024;
 const CODECS = ["gzip", "snappy", "lz4", "zstd"] as const;
@@ -29,13 +29,13 @@ function readerOf(batches: readonly Buffer[], from = 0, bytesMax = 64 * MIB): Ba
   );
 }
 
-async function slicesOf(reader: BatchReader): Promise<Slice[]> {
-  const slices: Slice[] = [];
+async function slicesOf(reader: BatchReader): Promise<RecordSlice[]> {
+  const slices: RecordSlice[] = [];
   while (!reader.isDone) slices.push(await reader.next());
   return slices;
 }
 
-const offsetsIn = (slices: readonly Slice[]) =>
+const offsetsIn = (slices: readonly RecordSlice[]) =>
   slices.flatMap(({ records }) => records.map(({ offset }) => offset));
 
 test.each(CODECS)("%s is unpacked up to the limit, and not a byte further", async (codec) => {
@@ -111,7 +111,7 @@ test("of too many headers, only enough are read to refuse the record", async () 
 
 test("partitions wait with their batches while those of others are in use", async () => {
   let rests = 0;
-  const unpacking = new Unpacking({
+  const unpacking = new BatchUnpacker({
     after(_delayMs, run) {
       rests += 1;
       queueMicrotask(run);
@@ -128,7 +128,7 @@ test("partitions wait with their batches while those of others are in use", asyn
   await new Promise(setImmediate);
   expect(rests).toBe(1);
 
-  const rest: Slice[] = [];
+  const rest: RecordSlice[] = [];
   for await (const slice of partitions[0] ?? []) rest.push(slice);
   expect(offsetsIn(rest)).toEqual([0, 1]);
   await expect.poll(() => opened).toEqual([0, 1, 2]);

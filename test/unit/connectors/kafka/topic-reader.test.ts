@@ -3,9 +3,9 @@ import { createRecordsBatch } from "@platformatic/kafka";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { systemScheduler } from "#async/timers";
 import { systemClock } from "#cluster";
-import type { Link } from "#connectors/kafka/consumer/link";
+import type { SubscriptionClient } from "#connectors/kafka/consumer/link";
 import { TopicReader } from "#connectors/kafka/consumer/topic-reader";
-import type { Intake } from "#connectors/subscriptions/source";
+import type { SourceContext } from "#connectors/subscriptions/source";
 
 const MIB = 1024 * 1024;
 const BATCH = createRecordsBatch([{ topic: "t", value: Buffer.alloc(MIB) }]).buffer;
@@ -52,18 +52,18 @@ async function read(log: { partitions: number; first: bigint; end: bigint }, fro
     },
   };
   const waiting: { stream: string; offset: number | undefined; finish(): void }[] = [];
-  const deliver: Intake["deliver"] = (stream, [record]) =>
+  const deliver: SourceContext["deliver"] = (stream, [record]) =>
     new Promise((resolve) => {
       waiting.push({ stream, offset: record?.offset, finish: () => resolve(undefined) });
     });
-  const intake = { deliver, trouble: vi.fn(), pause: vi.fn(), logger: { warn: vi.fn() } };
+  const intake = { deliver, reportProblem: vi.fn(), pause: vi.fn(), logger: { warn: vi.fn() } };
   const reader = new TopicReader({
     link: {
       subscription: { id: "sub_1", identity: { topic: "id" } },
       properties: {},
       brokers,
-    } as unknown as Link,
-    intake: intake as unknown as Intake,
+    } as unknown as SubscriptionClient,
+    intake: intake as unknown as SourceContext,
     topic,
     positions: new Map(leaders.map((_leader, partition) => [partition, { offset: from }])),
     deliveries: new Map(),

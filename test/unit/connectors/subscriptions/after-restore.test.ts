@@ -1,7 +1,7 @@
 // What a restored cluster makes of the subscriptions of its original, and where they read on.
 import { expect, test } from "vitest";
 import { noteOnRestore } from "#connectors/subscriptions/after-restore";
-import { Floors } from "#connectors/subscriptions/floors";
+import { LowWatermarkReporter } from "#connectors/subscriptions/floors";
 import { ProducerLink } from "#connectors/subscriptions/producer-link";
 import {
   type StoredSubscription,
@@ -86,12 +86,12 @@ test("a stream is read on where the partition that is furthest behind ends", asy
   await both[0].apply(ingest([7, 20]));
   expect((await link.standing("0")).resumeOffset).toBeUndefined();
 
-  await link.setFloor("0", { offset: 0 });
+  await link.setLowWatermark("0", { offset: 0 });
   expect((await link.standing("0")).resumeOffset).toBe(0);
   await both[1].apply(ingest([8]));
   expect((await link.standing("0")).resumeOffset).toBe(9);
-  await link.setFloor("0", { offset: 15 });
-  await link.setFloor("0", { offset: 10 });
+  await link.setLowWatermark("0", { offset: 15 });
+  await link.setLowWatermark("0", { offset: 10 });
   expect((await link.standing("0")).resumeOffset).toBe(15);
   expect((await link.standing("0")).highestOffset).toBe(20);
 });
@@ -103,13 +103,13 @@ test("a floor may get its landmark later, and a higher floor replaces both", asy
 
   for (const place of [
     { offset: 5 },
-    { offset: 5, landmark: "a" },
+    { offset: 5, fingerprint: "a" },
     { offset: 5 },
-    { offset: 4, landmark: "b" },
+    { offset: 4, fingerprint: "b" },
     { offset: 6 },
   ]) {
-    await link.setFloor("0@t", place);
-    landmarks.push((await link.standing("0@t")).landmarks);
+    await link.setLowWatermark("0@t", place);
+    landmarks.push((await link.standing("0@t")).fingerprints);
   }
 
   expect(landmarks).toEqual([[], ["a"], ["a"], ["a"], []]);
@@ -121,22 +121,22 @@ test.each([
   ["all streams", { epoch: 2 }],
 ])("after a seek of %s, the floor from before does not count", async (_, change) => {
   const { linkOf } = await twoPartitions();
-  await linkOf().setFloor("0", { offset: 50 });
+  await linkOf().setLowWatermark("0", { offset: 50 });
 
   expect((await linkOf(change).standing("0")).resumeOffset).toBeUndefined();
-  await linkOf(change).setFloor("0", { offset: 3 });
+  await linkOf(change).setLowWatermark("0", { offset: 3 });
 
-  await expect(linkOf().setFloor("0", { offset: 60 })).rejects.toThrow("sought");
+  await expect(linkOf().setLowWatermark("0", { offset: 60 })).rejects.toThrow("sought");
   expect((await linkOf(change).standing("0")).resumeOffset).toBe(3);
 });
 
 test("floors are set at the start, then by how much a stream moves, and again after a failure", async () => {
   let nowMs = 0;
   const told: number[] = [];
-  const floors = new Floors({
+  const floors = new LowWatermarkReporter({
     clock: { nowMs: () => nowMs, monotonicMs: () => nowMs },
     signal: new AbortController().signal,
-    setFloor: async (_stream, { offset }) => {
+    setLowWatermark: async (_stream, { offset }) => {
       if (offset === 4) throw new Error("no leader");
       told.push(offset);
     },

@@ -4,8 +4,8 @@ import { backgroundScheduler } from "#async/timers";
 import { encodeJson } from "#base/json-bytes";
 import { deploymentOf } from "#connectors/events/built-in-deployment";
 import { DEFAULT_SETTINGS } from "#connectors/events/event-book";
-import { Feeder, type FeederOptions } from "#connectors/subscriptions/feeder";
-import type { Partitions } from "#connectors/subscriptions/producer-link";
+import { RecordFeeder, type RecordFeederOptions } from "#connectors/subscriptions/feeder";
+import type { PartitionAccess } from "#connectors/subscriptions/producer-link";
 import type { StoredSubscription } from "#connectors/subscriptions/subscription-registry";
 import { ServerError } from "#core/errors/index";
 import type { CommandOf } from "#core/state-machine/index";
@@ -42,10 +42,14 @@ const records = offsets.map((offset) => ({
   headers: [],
 }));
 
-function feederOf(request: Partitions["request"], more: Partial<FeederOptions>, view = schema) {
+function feederOf(
+  request: PartitionAccess["request"],
+  more: Partial<RecordFeederOptions>,
+  view = schema,
+) {
   let count = 0;
   const sink = view === schema ? subscription.sink : "service://Cart/add";
-  return new Feeder(
+  return new RecordFeeder(
     { ...subscription, sink },
     {
       wayIn: "kafka",
@@ -68,7 +72,7 @@ function feederOf(request: Partitions["request"], more: Partial<FeederOptions>, 
       signal: new AbortController().signal,
       refreshSchema: async () => undefined,
       onTaken: () => undefined,
-      onTrouble: () => undefined,
+      onProblem: () => undefined,
       ...more,
     },
   );
@@ -90,7 +94,7 @@ test("each record becomes one call, in order, despite overload and lost answers"
     if (fate === "unanswered") throw new ServerError("PARTITION_UNAVAILABLE", "no leader");
     return reply as PartitionReply;
   };
-  const feeder = feederOf(request, { onTrouble: (_stream, problem) => troubles.push(problem) });
+  const feeder = feederOf(request, { onProblem: (_stream, problem) => troubles.push(problem) });
 
   expect(await feeder.deliver("0", records)).toBeUndefined();
 
