@@ -1,7 +1,7 @@
 import type { Ingress } from "#api/ingress/index";
 import type { Introspection } from "#api/introspection/index";
 import { sleep, withTimeout } from "#async/sleep";
-import { openCopies } from "#backup/backups/follow-copies";
+import { openDocumentCopies } from "#backup/backups/follow-copies";
 import { countContents } from "#backup/restore/count-contents";
 import type { Cluster } from "#cluster";
 import type { RestoredContents } from "#core/api-types/backups";
@@ -311,7 +311,7 @@ class StetNode {
       documents: measuredMetadata(cluster.metadata, metrics),
       deployments: this.#deployments,
       issuer: this.#certificateService,
-      copies: openCopies(world.scheduler, cluster, destinations),
+      copies: openDocumentCopies(world.scheduler, cluster, destinations),
       lostWaits: openLostWaits(joined.host, world.clock),
       released: () => this.#partitions.released,
     };

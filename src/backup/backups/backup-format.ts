@@ -46,7 +46,7 @@ const cut = z.object({
 });
 
 /** A position in the log archive, such as the segment at which it continues after a backup. */
-const logPlace = z.object({ chain: count, segment: count });
+const archivePosition = z.object({ chain: count, segment: count });
 
 const entry = z.object({
   /** Increases with each backup. */
@@ -61,7 +61,7 @@ const entry = z.object({
     build: z.string(),
     format: count,
   }),
-  log: logPlace.optional(),
+  log: archivePosition.optional(),
   /**
    * Set if the backup was made because the archive had a gap. It does not count for `keep-last`.
    */
@@ -128,15 +128,15 @@ export const ownerSchema = z.object({
   restoredFrom: z.string().optional(),
 });
 
-export type Owner = z.infer<typeof ownerSchema>;
-export type Part = z.infer<typeof part>;
+export type FolderOwner = z.infer<typeof ownerSchema>;
+export type BackupPart = z.infer<typeof part>;
 export type Cut = z.infer<typeof cut>;
-export type LogPlace = z.infer<typeof logPlace>;
+export type ArchivePosition = z.infer<typeof archivePosition>;
 export type CatalogEntry = z.infer<typeof entry>;
-export type Manifest = z.infer<typeof manifestSchema>;
-export type Catalog = z.infer<typeof catalogSchema>;
-export type Segment = z.infer<typeof segmentSchema>;
-export type Origin = Pick<Catalog, keyof typeof origin>;
+export type BackupManifest = z.infer<typeof manifestSchema>;
+export type BackupCatalog = z.infer<typeof catalogSchema>;
+export type ArchiveSegment = z.infer<typeof segmentSchema>;
+export type BackupOrigin = Pick<BackupCatalog, keyof typeof origin>;
 
 export function manifestKey(id: number): string {
   return `${MANIFESTS_FOLDER}/${id}.json`;
@@ -153,14 +153,14 @@ export function prefixOfPart(key: string): string {
 }
 
 /** Returns the key prefix of a segment and its parts. Keys sort in the order of the segments. */
-export function segmentPrefix({ chain, segment }: LogPlace): string {
+export function segmentPrefix({ chain, segment }: ArchivePosition): string {
   const first = segment - (segment % SEGMENTS_PER_FOLDER);
   const padded = (number: number) => `${number}`.padStart(10, "0");
   return `${LOG_FOLDER}/${chain}/${padded(first)}/${padded(segment)}`;
 }
 
-export function segmentKey(place: LogPlace): string {
-  return `${segmentPrefix(place)}.json`;
+export function segmentKey(position: ArchivePosition): string {
+  return `${segmentPrefix(position)}.json`;
 }
 
 /** Number of the segment that an object in the log folder belongs to. */
@@ -191,10 +191,10 @@ export function encodeFile(contents: unknown): Uint8Array {
 /** @throws ServerError `BACKUP_DAMAGED`, `BACKUP_TOO_NEW` */
 export function decodeFile<T>(bytes: Uint8Array, key: string, schema: z.ZodType<T>): T {
   const [, version, sha256, json = ""] = FILE.exec(new TextDecoder().decode(bytes)) ?? [];
-  if (Number(version) > VERSION) throw tooNew(key);
-  if (sha256 !== sha256Of(json)) throw damaged(key, "its checksum is wrong");
+  if (Number(version) > VERSION) throw backupTooNewError(key);
+  if (sha256 !== sha256Of(json)) throw backupDamagedError(key, "its checksum is wrong");
   const { data } = schema.safeParse(JSON.parse(json));
-  if (data === undefined) throw damaged(key, "it is another kind of file");
+  if (data === undefined) throw backupDamagedError(key, "it is another kind of file");
   return data;
 }
 
@@ -203,7 +203,7 @@ export async function getObject(store: ObjectStore, key: string, bytesMax = FILE
   try {
     return await store.get(key, bytesMax);
   } catch (error) {
-    throw hasCode(error, "SNAPSHOT_DAMAGED") ? damaged(key, "it is too large") : error;
+    throw hasCode(error, "SNAPSHOT_DAMAGED") ? backupDamagedError(key, "it is too large") : error;
   }
 }
 
@@ -214,16 +214,16 @@ export async function readFile<T>(
   schema: z.ZodType<T>,
 ): Promise<T> {
   const object = await getObject(store, key);
-  if (object === undefined) throw damaged(key, "it is missing");
+  if (object === undefined) throw backupDamagedError(key, "it is missing");
   return decodeFile(object.bytes, key, schema);
 }
 
-export function damaged(key: string, reason: string): ServerError {
+export function backupDamagedError(key: string, reason: string): ServerError {
   const message = `"${key}" cannot be used: ${reason}`;
   return new ServerError("BACKUP_DAMAGED", message, { details: { key } });
 }
 
-export function tooNew(key: string): ServerError {
+export function backupTooNewError(key: string): ServerError {
   const message = `A later version of Stet has written "${key}"`;
   return new ServerError("BACKUP_TOO_NEW", message, { details: { key } });
 }

@@ -5,7 +5,7 @@ import type { Cluster } from "#cluster";
 import { allows } from "#core/records/formats";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { PartitionHost } from "#runtime/partition/index";
-import type { Origin } from "./backup-format.ts";
+import type { BackupOrigin } from "./backup-format.ts";
 
 export interface BackupSettings {
   /** The time between automatic backups. If undefined, backups are made only on request. */
@@ -23,7 +23,7 @@ export interface BackupHost {
   /** The folder of this cluster. */
   readonly store: ObjectStore;
   readonly settings: BackupSettings;
-  readonly origin: Origin;
+  readonly origin: BackupOrigin;
   readonly build: string;
   readonly cluster: Pick<Cluster, "calls" | "metadata" | "membership" | "table" | "format">;
   readonly partitions: PartitionHost;

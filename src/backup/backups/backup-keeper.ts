@@ -2,17 +2,17 @@ import { backoffMs } from "#async/backoff";
 import { sleep } from "#async/sleep";
 import type { BackupFailure, BackupStatus, RunningBackup } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
-import { type Catalog, type CatalogEntry, isoTime } from "./backup-format.ts";
+import { type BackupCatalog, type CatalogEntry, isoTime } from "./backup-format.ts";
 import { type BackupHost, isAutomatic } from "./backup-host.ts";
 import type { CatalogEditor } from "./catalog.ts";
 import { Cutter, requireCuts } from "./cutter.ts";
-import { FolderCare } from "./folder-care.ts";
+import { FolderMaintenance } from "./folder-care.ts";
 import { LogArchiver } from "./log-archiver.ts";
 import { makeBackup } from "./make-backup.ts";
-import { Ownership } from "./ownership.ts";
-import { findExpired, removeBackup, without, withoutRunning } from "./retention.ts";
+import { FolderOwnership } from "./ownership.ts";
+import { findExpired, removeBackup, withoutBackups, withoutRunning } from "./retention.ts";
 
-export interface Order {
+export interface BackupRequest {
   readonly name: string;
   readonly isFull: boolean;
   /** Set if the backup is made only because the archive has a gap. */
@@ -38,13 +38,13 @@ const GAP_REPORT_MS = 24 * 3_600_000;
  * the node stops leading. The catalog in the store names the backup in progress, so the next
  * controller restarts a backup that this one leaves unfinished.
  */
-export class BackupKeeper {
-  readonly ownership: Ownership;
+export class BackupController {
+  readonly ownership: FolderOwnership;
   readonly #host: BackupHost;
   readonly #announce: () => Promise<void>;
   readonly #editor: CatalogEditor;
   readonly #cutter: Cutter;
-  readonly #care: FolderCare;
+  readonly #maintenance: FolderMaintenance;
   readonly #closing = new AbortController();
   readonly #startMs: number;
   #archiver: LogArchiver | undefined;
@@ -59,7 +59,7 @@ export class BackupKeeper {
   /** The last chain for whose gap this controller has started a backup. */
   #notedChain: number | undefined;
   /** Ids of the nodes that have no backup destination, and so rejected the last sync. */
-  strangers: readonly number[] = [];
+  unconfiguredNodeIds: readonly number[] = [];
 
   /**
    * @param announce writes the cluster's heartbeat to the store, which makes a restored copy wait
@@ -67,11 +67,11 @@ export class BackupKeeper {
   constructor(host: BackupHost, announce: () => Promise<void>) {
     this.#host = host;
     this.#announce = announce;
-    this.ownership = new Ownership(host);
+    this.ownership = new FolderOwnership(host);
     this.#editor = this.ownership.own.editor;
     this.#cutter = new Cutter(host);
     const { signal } = this.#closing;
-    this.#care = new FolderCare(host, this.ownership, { signal, announce });
+    this.#maintenance = new FolderMaintenance(host, this.ownership, { signal, announce });
     this.#startMs = host.clock.nowMs();
   }
 
@@ -79,7 +79,7 @@ export class BackupKeeper {
    * The update that each sync sends to all nodes. Undefined until the catalog has loaded or failed
    * to load.
    */
-  get news() {
+  get syncUpdate() {
     if (!this.#isLoaded && this.#failure === undefined) return undefined;
     const { releasedIndexes: released, archivedIndexes: archived } = this.#archiver ?? {};
     const [runningId, endedId] = [this.#runningId, this.#endedId];
@@ -103,7 +103,7 @@ export class BackupKeeper {
       archive: this.#archiver?.status,
       gap: isRecent && isOwner !== false ? gap : undefined,
       isTaken: isOwner === false || undefined,
-      keysFailure: this.#care.keysFailure,
+      keysFailure: this.#maintenance.keysFailure,
       inherited:
         inherited.length === 0
           ? undefined
@@ -120,7 +120,7 @@ export class BackupKeeper {
     const { archiveIntervalMs: intervalMs } = this.#host.settings;
     const { signal } = this.#closing;
     // A destroyed key or a revoked token must not wait for the next backup.
-    void this.#care.look();
+    void this.#maintenance.maintain();
     if (this.ownership.isOwner === false) {
       this.#archiver = undefined;
       return;
@@ -138,13 +138,13 @@ export class BackupKeeper {
     if (this.#host.clock.monotonicMs() < this.#pausedUntilMs) return;
     this.load().then(
       () => this.#beginIfDue(),
-      (error: unknown) => this.#fail(nameAt(this.#host.clock.nowMs()), error),
+      (error: unknown) => this.#fail(backupNameAt(this.#host.clock.nowMs()), error),
     );
   }
 
   /** Called when a document changes whose newest version the backup folders keep. */
   onDocument(): void {
-    void this.#care.look();
+    void this.#maintenance.maintain();
   }
 
   /**
@@ -152,7 +152,7 @@ export class BackupKeeper {
    * unfinished.
    */
   async load(): Promise<void> {
-    await this.#care.load();
+    await this.#maintenance.load();
     if (this.#isLoaded) return;
     [this.#isLoaded, this.#failure] = [true, undefined];
     const { running } = this.#editor.catalog;
@@ -161,17 +161,17 @@ export class BackupKeeper {
   }
 
   /** Starts a backup. Resolves when the catalog lists it as running. */
-  async create(order: Order): Promise<void> {
+  async create(request: BackupRequest): Promise<void> {
     requireCuts(this.#host.cluster.format);
     await this.load();
     if (this.ownership.isOwner === false) await this.ownership.require();
     // The request may be a retry.
-    if (this.#running?.name === order.name) return;
+    if (this.#running?.name === request.name) return;
     this.#requireNoneRunning();
-    if (this.#editor.catalog.backups.some(({ summary }) => summary.name === order.name)) {
-      throw new ServerError("BACKUP_CONFLICT", `There is a backup named "${order.name}" already`);
+    if (this.#editor.catalog.backups.some(({ summary }) => summary.name === request.name)) {
+      throw new ServerError("BACKUP_CONFLICT", `There is a backup named "${request.name}" already`);
     }
-    await this.#begin(order, { gap: undefined });
+    await this.#begin(request, { gap: undefined });
   }
 
   /**
@@ -190,7 +190,8 @@ export class BackupKeeper {
       // Make a backup, because the newest one is still from the other copy. With archiving, a
       // backup starts automatically.
       const isArchived = this.#host.settings.archiveIntervalMs && isAutomatic(this.#host);
-      if (!isArchived) await this.create({ name: nameAt(this.#host.clock.nowMs()), isFull: false });
+      if (!isArchived)
+        await this.create({ name: backupNameAt(this.#host.clock.nowMs()), isFull: false });
     }
     this.#pausedUntilMs = 0;
     await this.#announce();
@@ -200,15 +201,16 @@ export class BackupKeeper {
     await this.load();
     this.#requireNoneRunning();
     if (this.ownership.isOwner !== undefined) await this.ownership.require();
-    const named = ({ backups }: Catalog) => backups.filter(({ summary }) => summary.name === name);
+    const named = ({ backups }: BackupCatalog) =>
+      backups.filter(({ summary }) => summary.name === name);
     const folder = this.ownership.folders.findLast(
       ({ editor }) => named(editor.catalog).length > 0,
     );
     if (folder === undefined) {
       throw new ServerError("BACKUP_NOT_FOUND", `There is no backup named "${name}"`);
     }
-    await folder.editor.edit((catalog) => without(catalog, named(catalog)));
-    this.#care.clean();
+    await folder.editor.edit((catalog) => withoutBackups(catalog, named(catalog)));
+    this.#maintenance.clean();
   }
 
   close(): void {
@@ -247,7 +249,7 @@ export class BackupKeeper {
     const hasBase = chain === undefined || backups.some(({ log }) => log?.chain === chain);
     const isDue = nowMs >= (this.#dueMs() ?? Number.POSITIVE_INFINITY);
     if (hasBase && !isDue) return;
-    const name = nameAt(nowMs);
+    const name = backupNameAt(nowMs);
     if (backups.some(({ summary }) => summary.name === name)) return;
     const gap = this.#gapBefore(chain);
     if (gap !== undefined) this.#notedChain = chain;
@@ -256,7 +258,7 @@ export class BackupKeeper {
   }
 
   /** Returns the gap before a chain, if earlier chains have backups and this chain has none yet. */
-  #gapBefore(chain: number | undefined): Catalog["gap"] {
+  #gapBefore(chain: number | undefined): BackupCatalog["gap"] {
     const chains = this.#editor.catalog.backups.flatMap(({ log }) => log?.chain ?? []);
     if (chain === undefined || chains.length === 0 || chains.includes(chain)) return undefined;
     const reason = this.#archiver?.gapReason ?? "its last records or its last segment were lost";
@@ -266,51 +268,51 @@ export class BackupKeeper {
   /**
    * Resolves when the catalog lists the backup as running. The backup continues in the background.
    */
-  async #begin(order: Order, notes: Pick<Catalog, "gap"> = {}): Promise<void> {
+  async #begin(request: BackupRequest, notes: Pick<BackupCatalog, "gap"> = {}): Promise<void> {
     const { clock, partitions } = this.#host;
     const partitionCount = partitions.allPartitionIds.length;
     const startedAt = isoTime(clock.nowMs());
-    this.#running = { name: order.name, startedAt, partitionCount, partitionsDone: 0, bytes: 0 };
+    this.#running = { name: request.name, startedAt, partitionCount, partitionsDone: 0, bytes: 0 };
     try {
-      void this.#run(order, await this.#claim(order, notes));
+      void this.#run(request, await this.#claim(request, notes));
     } catch (error) {
       this.#running = undefined;
-      this.#fail(order.name, error);
+      this.#fail(request.name, error);
       throw error;
     }
   }
 
-  async #run(order: Order, claimed: Catalog): Promise<void> {
+  async #run(request: BackupRequest, claimed: BackupCatalog): Promise<void> {
     const { signal } = this.#closing;
     await this.#announce();
     for (let attempt = 1; !signal.aborted; attempt++) {
       try {
-        await this.#attempt(order, attempt === 1 ? claimed : await this.#claim(order));
+        await this.#attempt(request, attempt === 1 ? claimed : await this.#claim(request));
         break;
       } catch (error) {
         // The last write may have succeeded, with only its response lost.
         await this.#editor.load().catch(() => undefined);
         const last = this.#editor.catalog.backups.at(-1);
-        if (last?.summary.name === order.name) {
+        if (last?.summary.name === request.name) {
           this.#succeed(last);
           break;
         }
         if (attempt < ATTEMPTS_MAX) await sleep(this.#host.scheduler, ATTEMPT_PAUSE_MS, signal);
         else {
-          await this.#giveUp(order, error);
+          await this.#giveUp(request, error);
           break;
         }
       }
     }
     this.#running = undefined;
-    this.#care.clean();
+    this.#maintenance.clean();
   }
 
   /**
    * Registers the backup as running under a new id. An earlier running backup can then no longer be
    * added.
    */
-  async #claim({ name, isFull, isRepair }: Order, notes = {}): Promise<Catalog> {
+  async #claim({ name, isFull, isRepair }: BackupRequest, notes = {}): Promise<BackupCatalog> {
     await this.ownership.require();
     return this.#editor.edit((catalog) => {
       this.#closing.signal.throwIfAborted();
@@ -323,8 +325,8 @@ export class BackupKeeper {
     });
   }
 
-  async #attempt(order: Order, { lastId: id, backups }: Catalog): Promise<void> {
-    const { name, isFull, isRepair } = order;
+  async #attempt(request: BackupRequest, { lastId: id, backups }: BackupCatalog): Promise<void> {
+    const { name, isFull, isRepair } = request;
     const { clock, settings } = this.#host;
     const parentId = isFull ? undefined : backups.at(-1)?.id;
     const ended = new AbortController();
@@ -362,7 +364,7 @@ export class BackupKeeper {
         if (catalog.running?.id !== id || !hasParent) throw new Error("Another node took over");
         const backups = [...catalog.backups, entry];
         const added = { ...catalog, backups, running: undefined, failure: undefined };
-        return without(
+        return withoutBackups(
           { ...added, gap: gap ?? catalog.gap },
           findExpired(backups, settings, clock.nowMs()),
         );
@@ -377,14 +379,14 @@ export class BackupKeeper {
   #succeed({ summary }: CatalogEntry): void {
     [this.#failure, this.#pausedUntilMs] = [undefined, 0];
     this.#host.logger.info("Made a backup", { ...summary });
-    this.#care.expireInherited();
+    this.#maintenance.expireInherited();
   }
 
-  async #giveUp({ name }: Order, error: unknown): Promise<void> {
+  async #giveUp({ name }: BackupRequest, error: unknown): Promise<void> {
     const { intervalMs = FAILURE_BACKOFF.maxMs } = this.#host.settings;
     const pauseMs = backoffMs(FAILURE_BACKOFF, this.#givenUp++);
     const failure = this.#fail(name, error, Math.min(pauseMs, intervalMs));
-    const note = (catalog: Catalog): Catalog => {
+    const note = (catalog: BackupCatalog): BackupCatalog => {
       this.#closing.signal.throwIfAborted();
       return catalog.running?.name === name ? { ...withoutRunning(catalog), failure } : catalog;
     };
@@ -394,7 +396,9 @@ export class BackupKeeper {
 
   #fail(name: string, error: unknown, pauseMs = 0): BackupFailure {
     const { clock, logger } = this.#host;
-    const hint = this.strangers.map((nodeId) => `. Node ${nodeId} has no backup.destination`);
+    const hint = this.unconfiguredNodeIds.map(
+      (nodeId) => `. Node ${nodeId} has no backup.destination`,
+    );
     const reason = (error as Error).message + hint.join("");
     if (!this.#closing.signal.aborted) logger.warn("A backup has failed", { name, reason });
     this.#pausedUntilMs = clock.monotonicMs() + Math.max(pauseMs, FAILURE_BACKOFF.firstMs);
@@ -414,6 +418,6 @@ export class BackupKeeper {
  * Returns the default name of a backup, such as `2026-03-01T130500Z`. It sorts by time, and needs
  * no quotes in a shell.
  */
-export function nameAt(timeMs: number): string {
+export function backupNameAt(timeMs: number): string {
   return isoTime(timeMs).replace(/:|\.\d+/g, "");
 }

@@ -8,22 +8,22 @@ import { FOLLOWED_DOCUMENTS } from "#platform/documents/document-table";
 import { notLeader } from "#runtime/partition/inspection/leader-question";
 import { isoTime } from "./backup-format.ts";
 import { type BackupHost, isAutomatic } from "./backup-host.ts";
-import { BackupKeeper, nameAt, type Order } from "./backup-keeper.ts";
+import { BackupController, type BackupRequest, backupNameAt } from "./backup-keeper.ts";
 import { readCatalog } from "./catalog.ts";
-import { folderOf, readFolderBook, readOwner } from "./folder-book.ts";
+import { folderOf, readFolderRegistry, readOwner } from "./folder-book.ts";
 import { LeaderCall } from "./leader-call.ts";
 import { MoveGate } from "./move-gate.ts";
-import { PartitionWork } from "./partition-work.ts";
+import { PartitionBackupWorker } from "./partition-work.ts";
 import { describeFolder } from "./restore-point.ts";
 
 /** The leader of this partition runs the backup controller. */
-const KEEPER_PARTITION = 0;
+const CONTROLLER_PARTITION = 0;
 const SYNC_SERVICE = "backups.sync";
 /** Time between two cuts while the log is archived, and between two syncs otherwise. */
 const CUT_MS = 1_000;
 const SYNC_MS = 2_000;
 
-const CREATE = new LeaderCall<Order, undefined>("create");
+const CREATE = new LeaderCall<BackupRequest, undefined>("create");
 const DELETE = new LeaderCall<string, undefined>("delete");
 const TAKE_OVER = new LeaderCall<{ fingerprint?: string | undefined }, undefined>("take-over");
 const STATUS = new LeaderCall<null, BackupStatus>("status");
@@ -49,7 +49,7 @@ const EXPECTED: Readonly<Record<string, string>> = {
  * cut.
  */
 type Progress = [partitionId: number, appliedIndex: number, wantsCut?: boolean];
-type News = Partial<NonNullable<BackupKeeper["news"]>>;
+type SyncUpdate = Partial<NonNullable<BackupController["syncUpdate"]>>;
 
 /**
  * The part of backups that runs on every node. It serves operators' requests by forwarding them to
@@ -61,20 +61,20 @@ type News = Partial<NonNullable<BackupKeeper["news"]>>;
  */
 export class BackupNode {
   readonly #host: BackupHost;
-  readonly #work: PartitionWork;
+  readonly #work: PartitionBackupWorker;
   readonly #heartbeat: Heartbeat;
   readonly #moves: MoveGate;
   #unwatch: readonly (() => void)[] = [];
   readonly #closing = new AbortController();
   readonly #startedAt: string;
   /** The controller that this node runs, with the leadership term that it belongs to. */
-  #keeping: { readonly term: number; readonly keeper: BackupKeeper } | undefined;
+  #leadership: { readonly term: number; readonly controller: BackupController } | undefined;
   #status: BackupStatus | undefined;
   #released: readonly number[] = [];
 
   constructor(host: BackupHost) {
     this.#host = host;
-    this.#work = new PartitionWork(host);
+    this.#work = new PartitionBackupWorker(host);
     this.#moves = new MoveGate(host);
     this.#startedAt = isoTime(host.clock.nowMs());
     this.#heartbeat = new Heartbeat({
@@ -84,10 +84,10 @@ export class BackupNode {
       // A stopping node has already handed over its leadership, unless it is the last node.
       isWriting: () => this.#leadingTerm() !== undefined,
     });
-    this.#answerAsKeeper();
-    this.#answerOperators();
+    this.#serveAsController();
+    this.#serveOperators();
     host.cluster.calls.register(SYNC_SERVICE, async (payload) =>
-      encodeJson(this.#hear(decodeJson(payload))),
+      encodeJson(this.#applyUpdate(decodeJson(payload))),
     );
   }
 
@@ -121,7 +121,7 @@ export class BackupNode {
 
   start(): void {
     this.#unwatch = FOLLOWED_DOCUMENTS.map((name) =>
-      this.#host.cluster.metadata.watch(name, () => this.#keeper()?.onDocument()),
+      this.#host.cluster.metadata.watch(name, () => this.#controller()?.onDocument()),
     );
     void this.#run();
     this.#heartbeat.start();
@@ -131,7 +131,7 @@ export class BackupNode {
   async close(): Promise<void> {
     this.#closing.abort();
     for (const unwatch of this.#unwatch) unwatch();
-    this.#keeping?.keeper.close();
+    this.#leadership?.controller.close();
     await this.#heartbeat.close();
   }
 
@@ -147,10 +147,10 @@ export class BackupNode {
     const tickMs = archiveIntervalMs === undefined ? SYNC_MS : Math.min(CUT_MS, archiveIntervalMs);
     while (!signal.aborted) {
       const startMs = clock.monotonicMs();
-      this.#work.hear(undefined, 0);
-      const keeper = this.#keeper();
-      const applied = keeper && (await this.#sync(keeper));
-      if (applied !== undefined && keeper === this.#keeper()) keeper?.tick(applied);
+      this.#work.updateLeases(undefined, 0);
+      const controller = this.#controller();
+      const applied = controller && (await this.#sync(controller));
+      if (applied !== undefined && controller === this.#controller()) controller?.tick(applied);
       await sleep(scheduler, Math.max(0, startMs + tickMs - clock.monotonicMs()), signal);
     }
   }
@@ -161,27 +161,29 @@ export class BackupNode {
   }
 
   #ownership() {
-    return this.#keeping?.keeper.ownership;
+    return this.#leadership?.controller.ownership;
   }
 
   /**
    * Returns the controller if this node leads partition 0. Creates or closes it when the leadership
    * has changed.
    */
-  #keeper(): BackupKeeper | undefined {
+  #controller(): BackupController | undefined {
     if (this.#closing.signal.aborted) return undefined;
     const term = this.#leadingTerm();
-    if (term !== this.#keeping?.term) {
-      this.#keeping?.keeper.close();
+    if (term !== this.#leadership?.term) {
+      this.#leadership?.controller.close();
       const announce = () => this.#heartbeat.beatNow();
-      this.#keeping =
-        term === undefined ? term : { term, keeper: new BackupKeeper(this.#host, announce) };
+      this.#leadership =
+        term === undefined
+          ? term
+          : { term, controller: new BackupController(this.#host, announce) };
     }
-    return this.#keeping?.keeper;
+    return this.#leadership?.controller;
   }
 
   #leadingTerm(): number | undefined {
-    const processor = this.#host.partitions.processor(KEEPER_PARTITION);
+    const processor = this.#host.partitions.processor(CONTROLLER_PARTITION);
     return processor?.isLeader === true ? processor.log.term : undefined;
   }
 
@@ -189,15 +191,15 @@ export class BackupNode {
    * Sends the controller's update to all live nodes, and resolves with the highest applied index of
    * each partition.
    */
-  async #sync(keeper: BackupKeeper): Promise<number[]> {
+  async #sync(controller: BackupController): Promise<number[]> {
     const { calls, membership } = this.#host.cluster;
-    const news = encodeJson(keeper.news ?? {});
+    const update = encodeJson(controller.syncUpdate ?? {});
     const applied: number[] = [];
-    const strangers: number[] = [];
+    const unconfiguredNodeIds: number[] = [];
     const tell = async ({ nodeId }: { readonly nodeId: number }) => {
       try {
         const target = { nodeId, service: SYNC_SERVICE };
-        const answer = await calls.call(target, news, { timeoutMs: CUT_MS });
+        const answer = await calls.call(target, update, { timeoutMs: CUT_MS });
         for (const [id, index, wantsCut] of decodeJson<Progress[]>(answer)) {
           // Infinity forces a cut, since the archiver makes one whenever a partition is ahead of
           // the last.
@@ -205,71 +207,84 @@ export class BackupNode {
         }
       } catch (error) {
         // A node that cannot be reached gets the next update.
-        if ((error as { code?: string }).code === "SERVICE_UNKNOWN") strangers.push(nodeId);
+        if ((error as { code?: string }).code === "SERVICE_UNKNOWN")
+          unconfiguredNodeIds.push(nodeId);
       }
     };
     const nodes = membership.nodes().filter(({ isAlive }) => isAlive);
     await Promise.all(nodes.map(tell));
-    keeper.strangers = strangers;
+    controller.unconfiguredNodeIds = unconfiguredNodeIds;
     return applied;
   }
 
-  #hear({ status, released, archived = released, runningId, endedId = 0 }: News): Progress[] {
+  #applyUpdate({
+    status,
+    released,
+    archived = released,
+    runningId,
+    endedId = 0,
+  }: SyncUpdate): Progress[] {
     const { partitions } = this.#host;
     this.#status = status ?? this.#status;
     this.#released = released ?? this.#released;
-    this.#work.hear(runningId, endedId);
+    this.#work.updateLeases(runningId, endedId);
     if (archived !== undefined) this.#moves.archived = archived;
     return partitions.partitionIds.map((id) => {
       return [id, partitions.processor(id)?.appliedIndex ?? 0, this.#moves.waitsFor(id)];
     });
   }
 
-  #answerAsKeeper(): void {
-    const asKeeper = async <T>(work: (keeper: BackupKeeper) => Promise<T>): Promise<T> => {
-      const keeper = this.#keeper();
-      if (keeper === undefined) throw notLeader(KEEPER_PARTITION);
-      return work(keeper).catch((error: unknown) => {
-        throw keeper === this.#keeper() ? error : notLeader(KEEPER_PARTITION);
+  #serveAsController(): void {
+    const asController = async <T>(
+      work: (controller: BackupController) => Promise<T>,
+    ): Promise<T> => {
+      const controller = this.#controller();
+      if (controller === undefined) throw notLeader(CONTROLLER_PARTITION);
+      return work(controller).catch((error: unknown) => {
+        throw controller === this.#controller() ? error : notLeader(CONTROLLER_PARTITION);
       });
     };
     const done = () => undefined;
-    CREATE.answer(this.#host, (order) => asKeeper((keeper) => keeper.create(order).then(done)));
-    DELETE.answer(this.#host, (name) => asKeeper((keeper) => keeper.delete(name).then(done)));
+    CREATE.answer(this.#host, (order) =>
+      asController((controller) => controller.create(order).then(done)),
+    );
+    DELETE.answer(this.#host, (name) =>
+      asController((controller) => controller.delete(name).then(done)),
+    );
     TAKE_OVER.answer(this.#host, ({ fingerprint }) =>
-      asKeeper((keeper) => keeper.takeOver(fingerprint).then(done)),
+      asController((controller) => controller.takeOver(fingerprint).then(done)),
     );
     STATUS.answer(this.#host, () =>
-      asKeeper(async (keeper) => {
+      asController(async (controller) => {
         // Load only if there is no status yet. An existing one may already describe the store's
         // failure.
-        if (keeper.news === undefined) await keeper.load();
-        return keeper.status;
+        if (controller.syncUpdate === undefined) await controller.load();
+        return controller.status;
       }),
     );
   }
 
-  #answerOperators(): void {
+  #serveOperators(): void {
     const host = this.#host;
     const { calls } = host.cluster;
     calls.register("backups.create", async (payload) => {
       const request = parse(createSchema, payload);
-      const { name = nameAt(host.clock.nowMs()), isFull = false } = request;
+      const { name = backupNameAt(host.clock.nowMs()), isFull = false } = request;
       await host.requireRestorable(host.cluster.metadata);
-      await CREATE.ask(host, KEEPER_PARTITION, { name, isFull });
+      await CREATE.ask(host, CONTROLLER_PARTITION, { name, isFull });
       return encodeJson({ name } satisfies BackupName);
     });
     calls.register("backups.delete", async (payload) => {
       const { name } = parse(z.object({ name: nameSchema }), payload);
-      await DELETE.ask(host, KEEPER_PARTITION, name);
+      await DELETE.ask(host, CONTROLLER_PARTITION, name);
       return encodeJson({ name } satisfies BackupName);
     });
     calls.register("backups.takeOver", async (payload) => {
-      await TAKE_OVER.ask(host, KEEPER_PARTITION, parse(takeOverSchema, payload));
-      return encodeJson(await STATUS.ask(host, KEEPER_PARTITION, null));
+      await TAKE_OVER.ask(host, CONTROLLER_PARTITION, parse(takeOverSchema, payload));
+      return encodeJson(await STATUS.ask(host, CONTROLLER_PARTITION, null));
     });
     calls.register("backups.status", async () =>
-      encodeJson(await STATUS.ask(host, KEEPER_PARTITION, null)),
+      encodeJson(await STATUS.ask(host, CONTROLLER_PARTITION, null)),
     );
     calls.register("backups.list", async () => encodeJson(await listKept(host)));
   }
@@ -277,9 +292,9 @@ export class BackupNode {
 
 async function listKept({ root, store, origin, cluster }: BackupHost): Promise<BackupList> {
   const { catalog = { ...origin, backups: [] } } = await readCatalog(store);
-  const { book } = await readFolderBook(cluster.metadata);
+  const { registry } = await readFolderRegistry(cluster.metadata);
   const inherited: BackupList[] = [];
-  for (const fingerprint of new Set(book.inherited?.map((each) => each.fingerprint))) {
+  for (const fingerprint of new Set(registry.inherited?.map((each) => each.fingerprint))) {
     const store = folderOf(root, fingerprint);
     const [{ owner }, { catalog }] = [await readOwner(store), await readCatalog(store)];
     if (catalog === undefined || owner?.clusterFingerprint !== origin.clusterFingerprint) continue;

@@ -9,13 +9,13 @@ const MS_PER_ROW = 0.015;
 const QUIET_MS = 100;
 
 /** The work that a node has done on an image since the last call of `restAfter`. */
-export interface Work {
+export interface ImageWork {
   readonly bytes: number;
   readonly rows: number;
 }
 
 /** A sample of the node's load. */
-export interface Load {
+export interface NodeLoadSample {
   readonly nowMs: number;
   /** The fraction of time that the event loop is busy, including with the backup. */
   readonly busyShare: number;
@@ -34,7 +34,7 @@ export class BackupPace {
   #calledAtMs = Number.NEGATIVE_INFINITY;
 
   /** Returns the milliseconds to pause before the next piece of work. */
-  restAfter({ bytes, rows }: Work, { nowMs, busyShare, applied }: Load): number {
+  restAfter({ bytes, rows }: ImageWork, { nowMs, busyShare, applied }: NodeLoadSample): number {
     if (applied !== (this.#applied ?? applied)) this.#calledAtMs = nowMs;
     this.#applied = applied;
     const pressure = (busyShare - CALM_SHARE) / (BUSY_SHARE - CALM_SHARE);

@@ -6,16 +6,16 @@ import type { Scheduler } from "#base/clock";
 import { hasCode } from "#core/errors/index";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import {
+  type BackupCatalog,
+  type BackupManifest,
+  type BackupOrigin,
   CATALOG_KEY,
-  type Catalog,
   catalogSchema,
   decodeFile,
   encodeFile,
   getObject,
   MANIFESTS_FOLDER,
-  type Manifest,
   manifestSchema,
-  type Origin,
   readFile,
 } from "./backup-format.ts";
 
@@ -24,7 +24,7 @@ const EDIT_PAUSE_MS = 200;
 
 interface StoredCatalog {
   /** Undefined in a folder without any trace of backups. */
-  readonly catalog: Catalog | undefined;
+  readonly catalog: BackupCatalog | undefined;
   readonly version: string | undefined;
 }
 
@@ -37,7 +37,7 @@ export async function readCatalog(store: ObjectStore): Promise<StoredCatalog> {
   } catch (error) {
     if (!hasCode(error, "BACKUP_DAMAGED")) throw error;
   }
-  let catalog: Catalog | undefined;
+  let catalog: BackupCatalog | undefined;
   for (const { key } of await store.list(`${MANIFESTS_FOLDER}/`)) {
     const manifest = await findManifest(store, key);
     if (manifest === undefined) continue;
@@ -49,7 +49,10 @@ export async function readCatalog(store: ObjectStore): Promise<StoredCatalog> {
 }
 
 /** Reads a manifest. Returns undefined if it is damaged or missing. */
-export async function findManifest(store: ObjectStore, key: string): Promise<Manifest | undefined> {
+export async function findManifest(
+  store: ObjectStore,
+  key: string,
+): Promise<BackupManifest | undefined> {
   try {
     return await readFile(store, key, manifestSchema);
   } catch (error) {
@@ -62,18 +65,18 @@ export async function findManifest(store: ObjectStore, key: string): Promise<Man
 export class CatalogEditor {
   readonly #store: ObjectStore;
   readonly #scheduler: Scheduler;
-  #catalog: Catalog;
+  #catalog: BackupCatalog;
   #version: string | undefined;
   readonly #turns = new Semaphore();
 
-  constructor(store: ObjectStore, origin: Origin, scheduler: Scheduler) {
+  constructor(store: ObjectStore, origin: BackupOrigin, scheduler: Scheduler) {
     this.#store = store;
     this.#scheduler = scheduler;
     this.#catalog = { ...origin, lastId: 0, backups: [], removing: [] };
   }
 
   /** The catalog as it was last read or written. */
-  get catalog(): Catalog {
+  get catalog(): BackupCatalog {
     return this.#catalog;
   }
 
@@ -81,7 +84,7 @@ export class CatalogEditor {
     return this.#version !== undefined;
   }
 
-  load(): Promise<Catalog> {
+  load(): Promise<BackupCatalog> {
     return this.#turns.run(() => this.#load());
   }
 
@@ -90,7 +93,7 @@ export class CatalogEditor {
    * @param change may throw. It is called again if another write came first, which may have been
    *   this edit's own write with a lost response.
    */
-  edit(change: (catalog: Catalog) => Catalog): Promise<Catalog> {
+  edit(change: (catalog: BackupCatalog) => BackupCatalog): Promise<BackupCatalog> {
     return this.#turns.run(async () => {
       for (let tries = 1; ; tries++) {
         const catalog = change(await this.#load());
@@ -107,7 +110,7 @@ export class CatalogEditor {
     });
   }
 
-  async #load(): Promise<Catalog> {
+  async #load(): Promise<BackupCatalog> {
     const { catalog, version } = await readCatalog(this.#store);
     this.#version = version;
     this.#catalog = catalog ?? { ...this.#catalog, backups: [], running: undefined };

@@ -8,17 +8,17 @@ import { type Metadata, seedOriginOf } from "#cluster";
 import type { CopyStatusByLocation } from "#platform/documents/document-copies";
 import type { FollowedDocumentName } from "#platform/documents/document-table";
 import type { ObjectStore } from "#platform/object-store/object-store";
-import { CLUSTERS_FOLDER, type Origin } from "./backup-format.ts";
+import { type BackupOrigin, CLUSTERS_FOLDER } from "./backup-format.ts";
 import { readCatalog } from "./catalog.ts";
-import { folderOf, knowsToken, readFolderBook, readOwner } from "./folder-book.ts";
-import { keysIdOf, readFollowed, readNewest } from "./newest-documents.ts";
+import { folderOf, knowsToken, readFolderRegistry, readOwner } from "./folder-book.ts";
+import { keysIdOf, readFollowedDocuments, readNewestDocuments } from "./newest-documents.ts";
 
 const FOLDERS_AT_ONCE = 8;
 
 /** Identifies the destination and the folder in which a cluster keeps its backups. */
-export interface BackupPlace {
+export interface BackupLocation {
   readonly root: ObjectStore;
-  readonly origin: Origin;
+  readonly origin: BackupOrigin;
 }
 
 const MISSING = 'the backups are missing there: mount the folder, or run "stet backup create"';
@@ -28,28 +28,28 @@ const MISSING = 'the backups are missing there: mount the folder, or run "stet b
  * it has that version. Rejects if the store or the metadata is unavailable.
  */
 export async function checkCopies(
-  { root, origin }: BackupPlace,
+  { root, origin }: BackupLocation,
   metadata: Metadata,
   name: FollowedDocumentName,
 ): Promise<CopyStatusByLocation> {
-  const { inherited } = (await readFolderBook(metadata)).book;
-  const original = inherited === undefined ? await seedOriginOf(metadata) : undefined;
+  const { inherited } = (await readFolderRegistry(metadata)).registry;
+  const sourceFingerprint = inherited === undefined ? await seedOriginOf(metadata) : undefined;
   const kept = (inherited ?? []).filter(({ isRemoved }) => !isRemoved);
   const read = async (fingerprint: string) => {
     const store = folderOf(root, fingerprint);
-    const reads = [readOwner(store), readCatalog(store), readNewest(store)] as const;
+    const reads = [readOwner(store), readCatalog(store), readNewestDocuments(store)] as const;
     const [{ owner }, { catalog }, { documents }] = await Promise.all(reads);
     return { location: store.location, owner, catalog, documents };
   };
   // Read concurrently, so that even a slow store responds before the command times out.
   const [own, replaced, ...others] = await Promise.all([
     read(origin.clusterFingerprint),
-    original === undefined ? undefined : read(original),
+    sourceFingerprint === undefined ? undefined : read(sourceFingerprint),
     ...kept.map(({ fingerprint }) => read(fingerprint)),
   ]);
-  const { book } = await readFolderBook(metadata);
+  const { registry } = await readFolderRegistry(metadata);
   const copies = new Map<string, string | undefined>();
-  if (!knowsToken(book, own.owner)) return copies;
+  if (!knowsToken(registry, own.owner)) return copies;
   const latest = await metadata.get(name);
   const check = ({ location, documents }: typeof own) => {
     const stored = documents.find((each) => each.name === name);
@@ -57,7 +57,8 @@ export async function checkCopies(
     copies.set(location, isSame ? undefined : "the cluster has not written the change yet");
   };
   // A folder that is not mounted looks empty, although it still has its backups.
-  if (own.catalog === undefined && own.location in book.tokens) copies.set(own.location, MISSING);
+  if (own.catalog === undefined && own.location in registry.tokens)
+    copies.set(own.location, MISSING);
   else if (own.owner !== undefined || own.catalog !== undefined) check(own);
   for (const folder of others) {
     if (folder.owner?.clusterFingerprint === origin.clusterFingerprint) check(folder);
@@ -73,18 +74,19 @@ export async function checkCopies(
  * and those of any cluster that it descends from or that was restored from it.
  */
 export async function findKeyHolders(
-  { root, origin }: BackupPlace,
+  { root, origin }: BackupLocation,
   metadata: Metadata,
 ): Promise<string[]> {
-  const id = keysIdOf(await readFollowed(metadata));
+  const id = keysIdOf(await readFollowedDocuments(metadata));
   const names = id === undefined ? [] : await root.listFolders(CLUSTERS_FOLDER);
-  const { inherited = [] } = (await readFolderBook(metadata)).book;
+  const { inherited = [] } = (await readFolderRegistry(metadata)).registry;
   // These folders are known to have the keys. Reading them too could time out on a slow store.
   const known = [origin.clusterFingerprint, ...inherited.map(({ fingerprint }) => fingerprint)];
   const found: string[] = [];
   await forEachLimited(names, FOLDERS_AT_ONCE, async (name) => {
     const store = folderOf(root, name);
-    const hasKeys = known.includes(name) || keysIdOf((await readNewest(store)).documents) === id;
+    const hasKeys =
+      known.includes(name) || keysIdOf((await readNewestDocuments(store)).documents) === id;
     if (hasKeys) found.push(store.location);
   });
   return found.sort();

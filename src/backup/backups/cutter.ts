@@ -7,7 +7,7 @@ import { restoresNewestVersion } from "#platform/documents/document-table";
 import { type Cut, encodeDocument } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import { KEY_DOCUMENT } from "./newest-documents.ts";
-import { MARK } from "./partition-work.ts";
+import { MARK_CUT } from "./partition-work.ts";
 
 /**
  * The documents of the cluster at a cut. Cuts share one object for as long as the documents do not
@@ -18,7 +18,7 @@ export interface CutDocuments {
   readonly bytes: Uint8Array;
 }
 
-export interface WholeCut {
+export interface CutWithDocuments {
   readonly cut: Cut;
   readonly documents: CutDocuments;
 }
@@ -48,7 +48,7 @@ export class Cutter {
   }
 
   /** Makes a cut that contains everything that was acknowledged before the call. */
-  make(): Promise<WholeCut> {
+  make(): Promise<CutWithDocuments> {
     return this.#turns.run(async () => {
       requireCuts(this.#host.cluster.format);
       const cut = await this.#mark();
@@ -81,7 +81,7 @@ export class Cutter {
       const number = round * NODES + (cluster.membership.self.nodeId % NODES);
       this.#lastNumber = number;
       const marks = await Promise.all(
-        partitions.allPartitionIds.map((id) => MARK.ask(this.#host, id, number)),
+        partitions.allPartitionIds.map((id) => MARK_CUT.ask(this.#host, id, number)),
       );
       this.#lastNumber = Math.max(...marks.map((mark) => mark.number));
       const isSlow = tries === 1 && clock.monotonicMs() - startMs > SLOW_MS;

@@ -3,7 +3,7 @@
  * folder.
  */
 
-import { seeBeat } from "#backup/snapshots/index";
+import { observeHeartbeat } from "#backup/snapshots/index";
 import type { Clock } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Metadata } from "#cluster";
@@ -14,9 +14,9 @@ import type { ObjectStore } from "#platform/object-store/object-store";
 import {
   CLUSTERS_FOLDER,
   decodeFile,
+  type FolderOwner,
   getObject,
   OWNER_KEY,
-  type Owner,
   ownerSchema,
 } from "./backup-format.ts";
 import { digestKeys } from "./newest-documents.ts";
@@ -30,28 +30,29 @@ export function folderOf(root: ObjectStore, fingerprint: string): ObjectStore {
 /**
  * Returns the initial folder registry of a cluster that is about to be restored from this folder.
  */
-export async function firstFolderBook(store: ObjectStore, clock: Clock) {
-  const [heartbeat, keysDigest] = [await seeBeat(store, clock), await digestKeys(store)];
+export async function initialFolderRegistry(store: ObjectStore, clock: Clock) {
+  const [heartbeat, keysDigest] = [await observeHeartbeat(store, clock), await digestKeys(store)];
   return {
     name: FOLDERS_DOCUMENT,
     contents: encodeJson({ tokens: {}, heartbeat, keysDigest } satisfies BackupFolderRegistry),
   };
 }
 
-export async function readFolderBook(metadata: Pick<Metadata, "getLatest">) {
+export async function readFolderRegistry(metadata: Pick<Metadata, "getLatest">) {
   const document = await metadata.getLatest(FOLDERS_DOCUMENT);
-  const book =
+  const registry =
     document === undefined ? { tokens: {} } : decodeJson<BackupFolderRegistry>(document.contents);
-  return { book: book as BackupFolderRegistry, version: document?.version ?? 0 };
+  return { registry: registry as BackupFolderRegistry, version: document?.version ?? 0 };
 }
 
-export async function editFolderBook(
+export async function editFolderRegistry(
   metadata: Pick<Metadata, "getLatest" | "put">,
-  change: (book: BackupFolderRegistry) => BackupFolderRegistry,
+  change: (registry: BackupFolderRegistry) => BackupFolderRegistry,
 ): Promise<void> {
   for (let tries = 0; tries < EDIT_TRIES_MAX; tries++) {
-    const { book, version } = await readFolderBook(metadata);
-    if ((await metadata.put(FOLDERS_DOCUMENT, encodeJson(change(book)), version)).isWritten) return;
+    const { registry, version } = await readFolderRegistry(metadata);
+    if ((await metadata.put(FOLDERS_DOCUMENT, encodeJson(change(registry)), version)).isWritten)
+      return;
   }
   throw new Error("Another node keeps the backups at the same time");
 }
@@ -62,7 +63,7 @@ export async function editFolderBook(
  */
 export async function readOwner(
   store: ObjectStore,
-): Promise<{ readonly owner?: Owner | undefined; readonly version: string | undefined }> {
+): Promise<{ readonly owner?: FolderOwner | undefined; readonly version: string | undefined }> {
   const object = await getObject(store, OWNER_KEY);
   const version = object?.version;
   try {
@@ -78,7 +79,10 @@ export async function readOwner(
  * there is no owner. Read that file before the registry, because each token is written to the
  * registry first.
  */
-export function knowsToken({ tokens }: BackupFolderRegistry, owner: Owner | undefined): boolean {
+export function knowsToken(
+  { tokens }: BackupFolderRegistry,
+  owner: FolderOwner | undefined,
+): boolean {
   // Nodes may mount one shared folder under different paths.
   return owner === undefined || Object.values(tokens).some((each) => each.includes(owner.token));
 }

@@ -1,9 +1,9 @@
 import { type BackupHost, isAutomatic } from "./backup-host.ts";
 import { readOwner } from "./folder-book.ts";
-import type { Ownership } from "./ownership.ts";
-import { findExpired, without, withoutRunning } from "./retention.ts";
+import type { FolderOwnership } from "./ownership.ts";
+import { findExpired, withoutBackups, withoutRunning } from "./retention.ts";
 
-export interface FolderCareOptions {
+export interface FolderMaintenanceOptions {
   readonly signal: AbortSignal;
   /** Writes the cluster's heartbeat to the folders. */
   announce(): Promise<void>;
@@ -19,20 +19,20 @@ const REREAD_KEYS_MS = 60_000;
  * Maintains the controller's folders between backups: saves the newest keys, renews the ownership,
  * and removes obsolete objects.
  */
-export class FolderCare {
+export class FolderMaintenance {
   /** The reason why a folder lacks the newest keys or tokens, if any folder does. */
   keysFailure: string | undefined;
   readonly #host: BackupHost;
-  readonly #ownership: Ownership;
-  readonly #options: FolderCareOptions;
+  readonly #ownership: FolderOwnership;
+  readonly #options: FolderMaintenanceOptions;
   #loading: Promise<void> | undefined;
   #inheriting: Promise<void> | undefined;
   #cleaning: Promise<void> = Promise.resolve();
-  #isLooking = false;
+  #isMaintaining = false;
   #announcedCount = 0;
   #rereadMs: number;
 
-  constructor(host: BackupHost, ownership: Ownership, options: FolderCareOptions) {
+  constructor(host: BackupHost, ownership: FolderOwnership, options: FolderMaintenanceOptions) {
     this.#host = host;
     this.#ownership = ownership;
     this.#options = options;
@@ -52,9 +52,9 @@ export class FolderCare {
   }
 
   /** Renews the ownership when that is due, and saves documents that have changed. */
-  async look(): Promise<void> {
-    if (this.#isLooking || this.#options.signal.aborted) return;
-    this.#isLooking = true;
+  async maintain(): Promise<void> {
+    if (this.#isMaintaining || this.#options.signal.aborted) return;
+    this.#isMaintaining = true;
     const ownership = this.#ownership;
     try {
       await this.load();
@@ -68,7 +68,7 @@ export class FolderCare {
     } catch {
       // The controller itself reports that it cannot read the catalog.
     }
-    this.#isLooking = false;
+    this.#isMaintaining = false;
   }
 
   /**
@@ -87,7 +87,7 @@ export class FolderCare {
       for (const { editor } of inherited) {
         const gone = editor.catalog.backups.filter((entry) => expired.includes(entry));
         if (gone.length === 0 && editor.catalog.running === undefined) continue;
-        await editor.edit((catalog) => without(withoutRunning(catalog), gone));
+        await editor.edit((catalog) => withoutBackups(withoutRunning(catalog), gone));
       }
     });
   }

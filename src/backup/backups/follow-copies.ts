@@ -26,10 +26,10 @@ interface Destination {
 }
 
 /** Shorter than the time that a command waits for its response. */
-const PATIENCE_MS = 4_000;
-const LOOK_MS = 200;
+const TIMEOUT_MS = 4_000;
+const POLL_MS = 200;
 
-export function openCopies(
+export function openDocumentCopies(
   scheduler: Scheduler,
   cluster: Cluster,
   destinations: readonly Destination[],
@@ -56,36 +56,43 @@ export function openCopies(
         const copies = await checking.catch((error: Error) => failed(error.message));
         found.set(destination, copies);
         if (looksOnce || copies.values().every((reason) => reason === undefined)) return;
-        await sleep(scheduler, LOOK_MS, ended.signal);
+        await sleep(scheduler, POLL_MS, ended.signal);
       }
     };
     const watching = Promise.all([...destinations.map(watch), ...destinations.map(search)]);
-    await withTimeout(scheduler, PATIENCE_MS, watching, ended.signal);
+    await withTimeout(scheduler, TIMEOUT_MS, watching, ended.signal);
     ended.abort();
     const kept = new Map([...found.values()].flatMap((copies) => [...copies]));
-    const pending = [...kept].flatMap(([place, why]) => (why ? [`${place} (${why})`] : []));
+    const pending = [...kept].flatMap(([location, why]) => (why ? [`${location} (${why})`] : []));
     // A pending destination covers all folders in it.
-    const isPending = (place: string) =>
-      kept.entries().some(([folder, why]) => why && place.startsWith(folder.replace(/\/?$/, "/")));
-    const known = [...new Set([await knownPlaces(cluster.metadata), ...holders.values()].flat())];
-    return { pending, notReached: known.filter((place) => !kept.has(place) && !isPending(place)) };
+    const isPending = (location: string) =>
+      kept
+        .entries()
+        .some(([folder, why]) => why && location.startsWith(folder.replace(/\/?$/, "/")));
+    const known = [
+      ...new Set([await knownLocations(cluster.metadata), ...holders.values()].flat()),
+    ];
+    return {
+      pending,
+      notReached: known.filter((location) => !kept.has(location) && !isPending(location)),
+    };
   };
   return { follow };
 }
 
 /** Returns every location that this cluster has written backups to, or was restored from. */
-async function knownPlaces(metadata: Metadata): Promise<readonly string[]> {
+async function knownLocations(metadata: Metadata): Promise<readonly string[]> {
   const read = async <T>(name: string) => {
     const document = await metadata.get(name);
     return document && decodeJson<T>(document.contents);
   };
   const { tokens = {}, inherited = [] } =
     (await read<BackupFolderRegistry>(FOLDERS_DOCUMENT)) ?? {};
-  const places = new Set([...Object.keys(tokens), ...inherited.map(({ location }) => location)]);
+  const locations = new Set([...Object.keys(tokens), ...inherited.map(({ location }) => location)]);
   for (const name of [RESTORED_DOCUMENT, REPORT_DOCUMENT]) {
     const origin = await read<{ readonly location: string }>(name);
-    if (origin !== undefined) places.add(origin.location);
+    if (origin !== undefined) locations.add(origin.location);
   }
-  for (const { location, isRemoved } of inherited) if (isRemoved) places.delete(location);
-  return [...places];
+  for (const { location, isRemoved } of inherited) if (isRemoved) locations.delete(location);
+  return [...locations];
 }

@@ -3,15 +3,15 @@ import { CATALOG_KEY, OWNER_KEY } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import { CatalogEditor } from "./catalog.ts";
 import { folderOf } from "./folder-book.ts";
-import { NewestCopy } from "./newest-documents.ts";
+import { NewestDocumentsWriter } from "./newest-documents.ts";
 import { deleteAll, removeBackup, removeLog } from "./retention.ts";
 
 /** A backup folder that the controller manages: the cluster's own, or an inherited one. */
-export class KeptFolder {
+export class ManagedFolder {
   readonly fingerprint: string;
   readonly store: ObjectStore;
   readonly editor: CatalogEditor;
-  readonly newest: NewestCopy;
+  readonly newest: NewestDocumentsWriter;
   readonly #isOwn: boolean;
 
   /** @param confirm resolves if the keys and tokens in the folder may be overwritten */
@@ -21,7 +21,7 @@ export class KeptFolder {
     this.store = folderOf(root, fingerprint);
     const named = { ...origin, clusterFingerprint: fingerprint };
     this.editor = new CatalogEditor(this.store, named, scheduler);
-    this.newest = new NewestCopy(this.store, cluster.metadata, confirm);
+    this.newest = new NewestDocumentsWriter(this.store, cluster.metadata, confirm);
     this.#isOwn = fingerprint === origin.clusterFingerprint;
   }
 

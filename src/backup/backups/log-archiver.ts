@@ -1,18 +1,18 @@
 import type { ArchiveStatus } from "#core/api-types/backups";
 import { hasCode } from "#core/errors/index";
 import {
+  type ArchivePosition,
+  type ArchiveSegment,
+  type BackupPart,
   type Cut,
   encodeFile,
   isoTime,
-  type LogPlace,
-  type Part,
-  type Segment,
   segmentKey,
   segmentPrefix,
 } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
-import type { CutDocuments, Cutter, WholeCut } from "./cutter.ts";
-import { type ArchivedCut, findEnd, listChains } from "./log-chain.ts";
+import type { CutDocuments, Cutter, CutWithDocuments } from "./cutter.ts";
+import { type ArchivedCut, findChainEnd, listChains } from "./log-chain.ts";
 import { writePart } from "./parts.ts";
 import { type MissingRecords, saveRecords } from "./save-records.ts";
 
@@ -45,7 +45,7 @@ const AHEAD_MS_MAX = 60_000;
  * The longest that the archive waits for a replica that may have missing records, and that a
  * replica move waits for the archive.
  */
-export const PATIENCE_MS = 5 * 60_000;
+export const ARCHIVE_WAIT_MS_MAX = 5 * 60_000;
 
 /**
  * Archives the log of all partitions for the backup controller. On each tick it makes a cut, unless
@@ -58,8 +58,8 @@ export const PATIENCE_MS = 5 * 60_000;
 export class LogArchiver {
   readonly #host: BackupHost;
   readonly #options: LogArchiverOptions;
-  #waiting: WholeCut[] = [];
-  #last: (WholeCut & { readonly madeMs: number }) | undefined;
+  #waiting: CutWithDocuments[] = [];
+  #last: (CutWithDocuments & { readonly madeMs: number }) | undefined;
   /** The end of the chain in the store; undefined while it is unknown. */
   #end: ArchivedCut | undefined;
   #documents: CutDocuments | undefined;
@@ -83,7 +83,7 @@ export class LogArchiver {
   }
 
   /** The position of the next segment, or undefined while that is unknown. */
-  get next(): LogPlace | undefined {
+  get next(): ArchivePosition | undefined {
     return this.#end && { chain: this.#end.chain, segment: this.#end.segment + 1 };
   }
 
@@ -175,7 +175,7 @@ export class LogArchiver {
       }
       this.#giveUp(end, records);
     }
-    const first = this.#waiting.at(-1) as WholeCut;
+    const first = this.#waiting.at(-1) as CutWithDocuments;
     // Chains sort by their numbers, also after a node with a wrong clock.
     const chain = Math.max(first.cut.number, (end?.chain ?? 0) + 1);
     await this.#put({ chain, segment: 0 }, { cuts: [first], records: [] });
@@ -184,37 +184,37 @@ export class LogArchiver {
   async #findEnd(): Promise<ArchivedCut | undefined> {
     const { store } = this.#host;
     const chain = (await listChains(store)).at(-1);
-    return chain === undefined ? undefined : findEnd(store, chain);
+    return chain === undefined ? undefined : findChainEnd(store, chain);
   }
 
   /**
    * Has the replicas write the records of the next segment. Returns the reason instead if the chain
    * cannot continue.
    */
-  async #records(end: ArchivedCut, last: Cut): Promise<Part[][] | MissingRecords> {
+  async #records(end: ArchivedCut, last: Cut): Promise<BackupPart[][] | MissingRecords> {
     const { number: cut, indexes, terms, timeMs } = end.cut;
     if (timeMs > last.timeMs + AHEAD_MS_MAX) {
       return { reason: "a node with a clock that was ahead has written its end" };
     }
-    const place = segmentPrefix({ chain: end.chain, segment: end.segment + 1 });
+    const position = segmentPrefix({ chain: end.chain, segment: end.segment + 1 });
     const inlineBytesMax = Math.min(PARTITION_INLINE_BYTES, INLINE_BYTES / last.indexes.length);
     const answers = await Promise.all(
       last.indexes.map((upTo, partitionId) => {
         const [after = 0, term = 0] = [indexes[partitionId], terms[partitionId]];
-        const prefix = `${place}-${partitionId}-`;
+        const prefix = `${position}-${partitionId}-`;
         const request = { after, cut, upTo, isFollowed: true, prefix, inlineBytesMax };
         return saveRecords(this.#host, { partitionId, term }, request);
       }),
     );
     const missing = answers.filter((answer) => "reason" in answer);
-    return missing.find(({ mayAppear }) => !mayAppear) ?? missing[0] ?? (answers as Part[][]);
+    return missing.find(({ mayAppear }) => !mayAppear) ?? missing[0] ?? (answers as BackupPart[][]);
   }
 
   /** Abandons a chain. Throws instead for as long as its missing records may still appear. */
   #giveUp(end: ArchivedCut, { reason, mayAppear }: MissingRecords): void {
     const { clock, logger } = this.#host;
     this.#missingSinceMs ??= clock.monotonicMs();
-    if (mayAppear && clock.monotonicMs() - this.#missingSinceMs < PATIENCE_MS) {
+    if (mayAppear && clock.monotonicMs() - this.#missingSinceMs < ARCHIVE_WAIT_MS_MAX) {
       throw new Error(`The archive waits: ${reason}`);
     }
     this.#missingSinceMs = undefined;
@@ -224,12 +224,16 @@ export class LogArchiver {
   }
 
   async #put(
-    place: LogPlace,
-    { end, cuts, records }: { end?: ArchivedCut; cuts: readonly WholeCut[]; records: Part[][] },
+    position: ArchivePosition,
+    {
+      end,
+      cuts,
+      records,
+    }: { end?: ArchivedCut; cuts: readonly CutWithDocuments[]; records: BackupPart[][] },
   ): Promise<void> {
     const { store, cluster } = this.#host;
-    const prefix = `${segmentPrefix(place)}-documents-`;
-    const written: Segment["cuts"] = [];
+    const prefix = `${segmentPrefix(position)}-documents-`;
+    const written: ArchiveSegment["cuts"] = [];
     let [before, timeMs] = [end && this.#documents, end?.cut.timeMs ?? 0];
     for (const { cut, documents } of cuts) {
       const options = { store, prefix, inlineBytesMax: 0 };
@@ -243,10 +247,18 @@ export class LogArchiver {
     const cut = written.at(-1) as Cut;
     const hasKeys = await this.#options.saveKeys();
     const after = (end?.cut ?? cut).indexes;
-    const segment: Segment = { format: cluster.format, hasKeys, after, cuts: written, records };
+    const segment: ArchiveSegment = {
+      format: cluster.format,
+      hasKeys,
+      after,
+      cuts: written,
+      records,
+    };
     this.#options.signal.throwIfAborted();
     try {
-      await store.put(segmentKey(place), encodeFile(segment), { replaces: { version: undefined } });
+      await store.put(segmentKey(position), encodeFile(segment), {
+        replaces: { version: undefined },
+      });
     } catch (error) {
       // The write may have succeeded anyway, or another node may have written this segment. Find
       // the end again.
@@ -254,7 +266,7 @@ export class LogArchiver {
       if (hasCode(error, "OBJECT_CHANGED")) return;
       throw error;
     }
-    [this.#end, this.#documents, this.releasedIndexes] = [{ ...place, cut }, before, after];
+    [this.#end, this.#documents, this.releasedIndexes] = [{ ...position, cut }, before, after];
     this.#forget(cut.number);
   }
 

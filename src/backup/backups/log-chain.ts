@@ -3,20 +3,20 @@ import { hasCode, ServerError } from "#core/errors/index";
 import { NEWEST_FORMAT } from "#core/records/formats";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import {
+  type ArchivePosition,
+  type ArchiveSegment,
+  backupTooNewError,
   type Cut,
   isoTime,
   LOG_FOLDER,
-  type LogPlace,
   readFile,
-  type Segment,
   segmentKey,
   segmentOfKey,
   segmentSchema,
-  tooNew,
 } from "./backup-format.ts";
 
 /** A cut with the segment that it is in. */
-export interface ArchivedCut extends LogPlace {
+export interface ArchivedCut extends ArchivePosition {
   readonly cut: Cut;
 }
 
@@ -27,9 +27,12 @@ export async function listChains(store: ObjectStore): Promise<number[]> {
   return chains.sort((left, right) => left - right);
 }
 
-export async function readSegment(store: ObjectStore, place: LogPlace): Promise<Segment> {
-  const segment = await readFile(store, segmentKey(place), segmentSchema);
-  if (segment.format > NEWEST_FORMAT) throw tooNew(segmentKey(place));
+export async function readSegment(
+  store: ObjectStore,
+  position: ArchivePosition,
+): Promise<ArchiveSegment> {
+  const segment = await readFile(store, segmentKey(position), segmentSchema);
+  if (segment.format > NEWEST_FORMAT) throw backupTooNewError(segmentKey(position));
   return segment;
 }
 
@@ -45,7 +48,10 @@ async function findLastSegment(store: ObjectStore, chain: number): Promise<numbe
 }
 
 /** The last cut of a chain; undefined if it has none, or its last segment is damaged. */
-export async function findEnd(store: ObjectStore, chain: number): Promise<ArchivedCut | undefined> {
+export async function findChainEnd(
+  store: ObjectStore,
+  chain: number,
+): Promise<ArchivedCut | undefined> {
   const segment = await findLastSegment(store, chain);
   if (segment === undefined) return undefined;
   const last = await readSegment(store, { chain, segment }).catch(damageOf);
@@ -67,22 +73,26 @@ export interface FoundCut {
  * Finds the last cut at or before `atMs`, by binary search from a segment to the end of its chain.
  * A damaged segment hides only the cuts from there on.
  */
-export async function findCut(store: ObjectStore, from: LogPlace, atMs: number): Promise<FoundCut> {
+export async function findCut(
+  store: ObjectStore,
+  from: ArchivePosition,
+  atMs: number,
+): Promise<FoundCut> {
   let result: FoundCut = { next: "end" };
   const last = (await findLastSegment(store, from.chain)) ?? -1;
   for (let [low, high] = [from.segment, last]; low <= high; ) {
-    const place = { chain: from.chain, segment: Math.floor((low + high) / 2) };
-    const segment = await readSegment(store, place).catch(damageOf);
+    const position = { chain: from.chain, segment: Math.floor((low + high) / 2) };
+    const segment = await readSegment(store, position).catch(damageOf);
     const cuts = segment instanceof ServerError ? [] : segment.cuts;
     const cut = cuts.findLast(({ timeMs }) => timeMs <= atMs);
     if (cut === undefined) {
       result = { ...result, next: segment instanceof ServerError ? segment : "later" };
-      high = place.segment - 1;
+      high = position.segment - 1;
       continue;
     }
-    result = { ...result, found: { ...place, cut } };
+    result = { ...result, found: { ...position, cut } };
     if (cut !== cuts.at(-1)) return { ...result, next: "later" };
-    low = place.segment + 1;
+    low = position.segment + 1;
   }
   return result;
 }

@@ -1,30 +1,30 @@
 import { forEachLimited } from "#async/for-each-limited";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import {
+  type ArchivePosition,
+  type BackupManifest,
+  type BackupPart,
   type CatalogEntry,
   encodeFile,
   isoTime,
-  type LogPlace,
-  type Manifest,
   manifestKey,
-  type Part,
   partsPrefix,
   prefixOfPart,
 } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import { findManifest } from "./catalog.ts";
 import type { Cutter } from "./cutter.ts";
-import { IMAGE_SERVICE, type ImageRequest, OPEN } from "./partition-work.ts";
+import { IMAGE_SERVICE, type ImageRequest, OPEN_IMAGE } from "./partition-work.ts";
 import { bytesOf, keysOf, writePart } from "./parts.ts";
 import { saveRecords } from "./save-records.ts";
 
-export interface BackupOrder {
+export interface MakeBackupOptions {
   readonly id: number;
   readonly name: string;
   /** The backup whose parts are reused. */
   readonly parentId: number | undefined;
   /** The next segment of the archive, as of before the backup. */
-  readonly log: LogPlace | undefined;
+  readonly log: ArchivePosition | undefined;
   readonly cutter: Cutter;
   /** Set if the backup is made only because the archive has a gap. */
   readonly isRepair: true | undefined;
@@ -44,22 +44,25 @@ const LISTINGS_AT_ONCE = 8;
  * immediately, so that there are few records between the images and the cut. Only then are the
  * images read.
  */
-export async function makeBackup(host: BackupHost, order: BackupOrder): Promise<CatalogEntry> {
+export async function makeBackup(
+  host: BackupHost,
+  order: MakeBackupOptions,
+): Promise<CatalogEntry> {
   const { store, clock, cluster } = host;
   const { id, name, log, parentId, isRepair } = order;
   const startMs = clock.monotonicMs();
   const ids = host.partitions.allPartitionIds;
   const parent =
     parentId === undefined ? undefined : await findManifest(store, manifestKey(parentId));
-  const images = await Promise.all(ids.map((partitionId) => OPEN.ask(host, partitionId, id)));
+  const images = await Promise.all(ids.map((partitionId) => OPEN_IMAGE.ask(host, partitionId, id)));
   const { cut, documents } = await order.cutter.make();
   const partitions = await Promise.all(
     images.map(async ({ index, term }, partitionId) => {
       const range = { after: index, upTo: cut.indexes[partitionId] ?? 0, isFollowed: false };
-      const place = { prefix: partsPrefix(partitionId, id), inlineBytesMax: INLINE_BYTES };
-      const records = await saveRecords(host, { partitionId, term }, { ...range, ...place });
+      const partOptions = { prefix: partsPrefix(partitionId, id), inlineBytesMax: INLINE_BYTES };
+      const records = await saveRecords(host, { partitionId, term }, { ...range, ...partOptions });
       if ("reason" in records) throw new Error(`An image cannot be completed: ${records.reason}`);
-      return { index, image: [] as Part[], records };
+      return { index, image: [] as BackupPart[], records };
     }),
   );
   // One image at a time on each node.
@@ -67,13 +70,13 @@ export async function makeBackup(host: BackupHost, order: BackupOrder): Promise<
     [...Map.groupBy(ids, (partitionId) => images[partitionId]?.nodeId ?? 0)].map(
       async ([nodeId, own]) => {
         for (const partitionId of own) {
-          const partition = partitions[partitionId] as Manifest["partitions"][number];
+          const partition = partitions[partitionId] as BackupManifest["partitions"][number];
           const known = await stored(host, parent?.partitions[partitionId]?.image);
           const request: ImageRequest = { id, partitionId, index: partition.index, known };
           const target = { nodeId, service: IMAGE_SERVICE };
           const { signal } = order;
           const answer = await cluster.calls.call(target, encodeJson(request), { signal });
-          partition.image = decodeJson<Part[]>(answer);
+          partition.image = decodeJson<BackupPart[]>(answer);
           order.onPartition(bytesOf(partition.image));
         }
       },
@@ -87,8 +90,8 @@ export async function makeBackup(host: BackupHost, order: BackupOrder): Promise<
         "it. All nodes need the same backup.destination, and a folder has to be shared",
     );
   });
-  const place = { store, prefix: partsPrefix("documents", id), inlineBytesMax: INLINE_BYTES };
-  const contents = { cut, partitions, documents: await writePart(place, documents.bytes) };
+  const partOptions = { store, prefix: partsPrefix("documents", id), inlineBytesMax: INLINE_BYTES };
+  const contents = { cut, partitions, documents: await writePart(partOptions, documents.bytes) };
   const hasKeys = await order.saveKeys();
   const parts = partsOf(contents);
   const before = new Set(parent && keysOf(partsOf(parent)));
@@ -103,17 +106,23 @@ export async function makeBackup(host: BackupHost, order: BackupOrder): Promise<
     format: cluster.format,
   };
   const entry = { id, summary, log, isRepair };
-  const manifest: Manifest = { ...entry, ...host.origin, hasKeys, ...contents };
+  const manifest: BackupManifest = { ...entry, ...host.origin, hasKeys, ...contents };
   await store.put(manifestKey(id), encodeFile(manifest));
   return entry;
 }
 
-export function partsOf({ partitions, documents }: Pick<Manifest, "partitions" | "documents">) {
+export function partsOf({
+  partitions,
+  documents,
+}: Pick<BackupManifest, "partitions" | "documents">) {
   return [...partitions.flatMap(({ image, records }) => [...image, ...records]), documents];
 }
 
 /** Returns the parts that exist as objects in the store, with the right size. */
-async function stored({ store }: BackupHost, parts: readonly Part[] = []): Promise<Part[]> {
+async function stored(
+  { store }: BackupHost,
+  parts: readonly BackupPart[] = [],
+): Promise<BackupPart[]> {
   const sizes = new Map<string, number>();
   // List the parts of each backup separately, since all backups together may have more parts than
   // one listing can return.

@@ -1,6 +1,6 @@
 import type { ArchiveStatus } from "#core/api-types/backups";
 import type { BackupHost } from "./backup-host.ts";
-import { PATIENCE_MS } from "./log-archiver.ts";
+import { ARCHIVE_WAIT_MS_MAX } from "./log-archiver.ts";
 
 interface WaitingMove {
   readonly change: string;
@@ -34,9 +34,13 @@ export class MoveGate {
     const { clock, partitions } = this.#host;
     if (this.#moves.get(partitionId)?.change !== change) {
       const index = partitions.processor(partitionId)?.log.appliedIndex ?? 0;
-      this.#moves.set(partitionId, { change, index, untilMs: clock.monotonicMs() + PATIENCE_MS });
+      this.#moves.set(partitionId, {
+        change,
+        index,
+        untilMs: clock.monotonicMs() + ARCHIVE_WAIT_MS_MAX,
+      });
     }
-    const isStuck = clock.nowMs() - Date.parse(archive?.waitingSince ?? "") > PATIENCE_MS;
+    const isStuck = clock.nowMs() - Date.parse(archive?.waitingSince ?? "") > ARCHIVE_WAIT_MS_MAX;
     return isStuck || !this.waitsFor(partitionId);
   }
 

@@ -50,7 +50,7 @@ export function combineDocuments(restored: Documents, newest: Documents): Docume
 }
 
 /** The documents in `keys.json`; none if it is missing or damaged. */
-export async function readNewest(store: ObjectStore) {
+export async function readNewestDocuments(store: ObjectStore) {
   const object = await getObject(store, KEYS_KEY);
   try {
     const listed = object === undefined ? [] : decodeFile(object.bytes, KEYS_KEY, documentsSchema);
@@ -63,7 +63,7 @@ export async function readNewest(store: ObjectStore) {
 
 /** Returns a digest of the keys, tokens and revocations in a folder. */
 export async function digestKeys(store: ObjectStore): Promise<string> {
-  const documents = (await readNewest(store)).documents.filter(({ name }) =>
+  const documents = (await readNewestDocuments(store)).documents.filter(({ name }) =>
     restoresNewestVersion(name),
   );
   return sha256Of(documents.map(({ name, contents }) => `${name} ${sha256Of(contents)}`).join());
@@ -85,21 +85,23 @@ export function keysIdOf(documents: Documents): string | undefined {
 
 /** Returns the scopes whose keys are destroyed in a folder, but not in this cluster. */
 export function findUndestroyed(stored: Documents, own: Documents): string[] {
-  type Book = { readonly destroyed: readonly { readonly scope: string }[] };
+  type KeyDocument = { readonly destroyed: readonly { readonly scope: string }[] };
   const scopesOf = (documents: Documents) => {
     const found = documents.find(({ name }) => name === KEY_DOCUMENT);
-    return new Set(found && decodeJson<Book>(found.contents).destroyed.map(({ scope }) => scope));
+    return new Set(
+      found && decodeJson<KeyDocument>(found.contents).destroyed.map(({ scope }) => scope),
+    );
   };
   return [...scopesOf(stored).difference(scopesOf(own))];
 }
 
-export async function readFollowed(metadata: Pick<Metadata, "get">) {
+export async function readFollowedDocuments(metadata: Pick<Metadata, "get">) {
   const documents = await Promise.all(FOLLOWED_DOCUMENTS.map((name) => metadata.get(name)));
   return documents.filter((document) => document !== undefined);
 }
 
 /** Keeps `keys.json` of one folder up to date. */
-export class NewestCopy {
+export class NewestDocumentsWriter {
   readonly #store: ObjectStore;
   readonly #metadata: Pick<Metadata, "get" | "getLatest">;
   readonly #prepare: () => Promise<void>;
@@ -126,13 +128,13 @@ export class NewestCopy {
   }
 
   async #save(isChecked: boolean): Promise<boolean> {
-    const known = await readFollowed(this.#metadata);
+    const known = await readFollowedDocuments(this.#metadata);
     if (known.length === 0) return false;
     if (!isChecked && versionsOf(known) === this.#savedVersions) return true;
-    const { object: before, documents: stored } = await readNewest(this.#store);
+    const { object: before, documents: stored } = await readNewestDocuments(this.#store);
     // Documents that are read after the stored copy are at least as new. Versions cannot show that,
     // because recoveries reset them.
-    const latest = await readFollowed({ get: (name) => this.#metadata.getLatest(name) });
+    const latest = await readFollowedDocuments({ get: (name) => this.#metadata.getLatest(name) });
     if (hasOtherKeys(stored, latest)) {
       throw new Error(
         `The backups in ${this.#store.location} are encrypted with keys that this cluster does ` +

@@ -56,8 +56,8 @@ export class NodeBackups {
 
   /** Checks in the store whether the backups have the latest change of a document. */
   checkCopies(cluster: Cluster, name: FollowedDocumentName): Promise<CopyStatusByLocation> {
-    const place = { root: this.#root, origin: this.#originOf(cluster) };
-    return checkCopies(place, cluster.metadata, name);
+    const backupLocation = { root: this.#root, origin: this.#originOf(cluster) };
+    return checkCopies(backupLocation, cluster.metadata, name);
   }
 
   findKeyHolders(cluster: Cluster): Promise<readonly string[]> {

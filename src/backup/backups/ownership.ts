@@ -4,17 +4,23 @@ import type { BackupFolderRegistry, InheritedFolder } from "#core/api-types/back
 import { hasCode, ServerError } from "#core/errors/index";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { requireConditionalWrites } from "#platform/object-store/probe-conditions";
-import { CLUSTERS_FOLDER, encodeFile, OWNER_KEY, type Owner } from "./backup-format.ts";
+import { CLUSTERS_FOLDER, encodeFile, type FolderOwner, OWNER_KEY } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import { readCatalog } from "./catalog.ts";
-import { editFolderBook, folderOf, knowsToken, readFolderBook, readOwner } from "./folder-book.ts";
-import { KeptFolder } from "./kept-folder.ts";
+import {
+  editFolderRegistry,
+  folderOf,
+  knowsToken,
+  readFolderRegistry,
+  readOwner,
+} from "./folder-book.ts";
+import { ManagedFolder } from "./kept-folder.ts";
 import {
   digestKeys,
   findUndestroyed,
   hasOtherKeys,
-  readFollowed,
-  readNewest,
+  readFollowedDocuments,
+  readNewestDocuments,
 } from "./newest-documents.ts";
 
 const RENEW_MS = 20_000;
@@ -31,10 +37,10 @@ const LOCATIONS_KEPT = 32;
  * token in the metadata first. A copy, or a node that starts from an older disk, finds an unknown
  * token there, and writes nothing.
  */
-export class Ownership {
-  readonly own: KeptFolder;
+export class FolderOwnership {
+  readonly own: ManagedFolder;
   /** The folders of the clusters that this one has replaced. */
-  inherited: readonly KeptFolder[] = [];
+  inherited: readonly ManagedFolder[] = [];
   /**
    * True if this copy of the cluster owns its folder. Undefined until the store has been checked.
    */
@@ -48,11 +54,11 @@ export class Ownership {
 
   constructor(host: BackupHost) {
     this.#host = host;
-    this.own = this.#keep(host.origin.clusterFingerprint);
+    this.own = this.#manage(host.origin.clusterFingerprint);
   }
 
   /** The folders that the controller currently writes to, with the cluster's own folder last. */
-  get folders(): readonly KeptFolder[] {
+  get folders(): readonly ManagedFolder[] {
     return this.isOwner === true ? [...this.inherited, this.own] : [];
   }
 
@@ -91,21 +97,22 @@ export class Ownership {
    */
   async inherit(signal: AbortSignal): Promise<void> {
     const { root, cluster, origin, logger } = this.#host;
-    const original = await seedOriginOf(cluster.metadata);
-    if (original === undefined) return;
-    const { book } = await readFolderBook(cluster.metadata);
-    if (book.inherited !== undefined) return;
-    const store = folderOf(root, original);
+    const sourceFingerprint = await seedOriginOf(cluster.metadata);
+    if (sourceFingerprint === undefined) return;
+    const { registry } = await readFolderRegistry(cluster.metadata);
+    if (registry.inherited !== undefined) return;
+    const store = folderOf(root, sourceFingerprint);
     const isAdopted = (await readOwner(store)).owner?.clusterFingerprint === this.own.fingerprint;
     const isNamesake = (await readCatalog(store)).catalog?.clusterName === origin.clusterName;
-    const reason = isNamesake && !isAdopted ? await this.#findObjection(store, book) : undefined;
+    const reason =
+      isNamesake && !isAdopted ? await this.#findObjection(store, registry) : undefined;
     signal.throwIfAborted();
-    if (isAdopted || (isNamesake && reason === undefined)) return this.adopt(original);
-    await editFolderBook(cluster.metadata, (now) => ({ inherited: [], ...now }));
+    if (isAdopted || (isNamesake && reason === undefined)) return this.adopt(sourceFingerprint);
+    await editFolderRegistry(cluster.metadata, (now) => ({ inherited: [], ...now }));
     if (reason === undefined) return;
     logger.warn(
       "This cluster does not inherit the backups of its original. If it replaces that cluster, " +
-        `run "stet backup take-over ${original}"`,
+        `run "stet backup take-over ${sourceFingerprint}"`,
       { reason },
     );
   }
@@ -139,10 +146,10 @@ export class Ownership {
       await this.#write(store, this.#newToken(), (await readOwner(store)).version);
       taken.push({ fingerprint: name, location: store.location });
     }
-    await editFolderBook(cluster.metadata, ({ inherited = [], ...book }) => {
+    await editFolderRegistry(cluster.metadata, ({ inherited = [], ...registry }) => {
       const isKnown = (each: InheritedFolder) =>
         taken.some(({ location }) => location === each.location);
-      return { ...book, inherited: [...inherited.filter((each) => !isKnown(each)), ...taken] };
+      return { ...registry, inherited: [...inherited.filter((each) => !isKnown(each)), ...taken] };
     });
     await this.#findInherited();
     const locations = taken.map(({ location }) => location);
@@ -150,11 +157,11 @@ export class Ownership {
   }
 
   /** Removes an inherited folder that has no backups any more. */
-  async remove(folder: KeptFolder): Promise<void> {
+  async remove(folder: ManagedFolder): Promise<void> {
     this.inherited = this.inherited.filter((each) => each !== folder);
     await folder.remove();
-    await editFolderBook(this.#host.cluster.metadata, ({ inherited = [], ...book }) => ({
-      ...book,
+    await editFolderRegistry(this.#host.cluster.metadata, ({ inherited = [], ...registry }) => ({
+      ...registry,
       inherited: inherited.map((each) =>
         each.fingerprint === folder.fingerprint ? { ...each, isRemoved: true } : each,
       ),
@@ -165,8 +172,8 @@ export class Ownership {
    * Creates a managed folder that renews the ownership token before each change of keys or access
    * tokens is written. A disk from before that change, however recent, then cannot undo it.
    */
-  #keep(fingerprint: string): KeptFolder {
-    return new KeptFolder(this.#host, fingerprint, async () => {
+  #manage(fingerprint: string): ManagedFolder {
+    return new ManagedFolder(this.#host, fingerprint, async () => {
       await this.#checking?.catch(() => undefined);
       this.#checkedMs = Number.NEGATIVE_INFINITY;
       await this.require();
@@ -181,7 +188,7 @@ export class Ownership {
     const { store } = this.own;
     const startMs = clock.monotonicMs();
     const { owner, version } = await readOwner(store);
-    const isKnown = knowsToken((await readFolderBook(cluster.metadata)).book, owner);
+    const isKnown = knowsToken((await readFolderRegistry(cluster.metadata)).registry, owner);
     // Do not renew while the folder is not mounted. It keeps its old token, which new tokens would
     // push out of the registry.
     const isMissing = this.isOwner && !owner && (await readCatalog(store)).catalog === undefined;
@@ -211,18 +218,18 @@ export class Ownership {
    */
   #note(stored: string | undefined, next: string): Promise<void> {
     const { location } = this.own.store;
-    return editFolderBook(this.#host.cluster.metadata, (book) => {
-      const { [location]: known = [], ...others } = book.tokens;
+    return editFolderRegistry(this.#host.cluster.metadata, (registry) => {
+      const { [location]: known = [], ...others } = registry.tokens;
       const earlier = known.filter((token) => token !== stored).slice(-TOKENS_KEPT);
       const own = [...earlier, ...(stored === undefined ? [] : [stored]), next];
       const tokens = [...Object.entries(others).slice(-LOCATIONS_KEPT), [location, own] as const];
-      return { ...book, tokens: Object.fromEntries(tokens) };
+      return { ...registry, tokens: Object.fromEntries(tokens) };
     });
   }
 
   async #write(store: ObjectStore, token: string, version: string | undefined): Promise<void> {
     const restoredFrom = await seedOriginOf(this.#host.cluster.metadata);
-    const owner: Owner = { clusterFingerprint: this.own.fingerprint, token, restoredFrom };
+    const owner: FolderOwner = { clusterFingerprint: this.own.fingerprint, token, restoredFrom };
     await store.put(OWNER_KEY, encodeFile(owner), { replaces: { version } });
   }
 
@@ -231,12 +238,12 @@ export class Ownership {
    * folder.
    */
   async #findInherited(): Promise<void> {
-    const { book } = await readFolderBook(this.#host.cluster.metadata);
-    const listed = (book.inherited ?? []).filter(({ isRemoved }) => !isRemoved);
-    const found: KeptFolder[] = [];
+    const { registry } = await readFolderRegistry(this.#host.cluster.metadata);
+    const listed = (registry.inherited ?? []).filter(({ isRemoved }) => !isRemoved);
+    const found: ManagedFolder[] = [];
     for (const fingerprint of new Set(listed.map((each) => each.fingerprint))) {
       const known = this.inherited.find((each) => each.fingerprint === fingerprint);
-      const folder = known ?? this.#keep(fingerprint);
+      const folder = known ?? this.#manage(fingerprint);
       const { owner } = await readOwner(folder.store);
       if (owner?.clusterFingerprint !== this.own.fingerprint) continue;
       if (known === undefined) await folder.editor.load();
@@ -251,13 +258,14 @@ export class Ownership {
    */
   async #findObjection(
     store: ObjectStore,
-    book: BackupFolderRegistry,
+    registry: BackupFolderRegistry,
   ): Promise<string | undefined> {
-    if (!(await hasStopped(store, book.heartbeat, this.#host))) return "The original still works";
-    if (book.keysDigest !== undefined && book.keysDigest !== (await digestKeys(store))) {
+    if (!(await hasStopped(store, registry.heartbeat, this.#host)))
+      return "The original still works";
+    if (registry.keysDigest !== undefined && registry.keysDigest !== (await digestKeys(store))) {
       return "The original has changed its keys or tokens since the restore";
     }
-    if (book.keysDigest === undefined) {
+    if (registry.keysDigest === undefined) {
       // The restore may be long ago, and a source cluster that is still in use may be down for its
       // upgrade.
       const last = (await readCatalog(store)).catalog?.backups.at(-1);
@@ -277,9 +285,9 @@ export class Ownership {
    * they may.
    */
   async #findKeyConflict(store: ObjectStore): Promise<string | undefined> {
-    const { documents } = await readNewest(store);
+    const { documents } = await readNewestDocuments(store);
     const { metadata } = this.#host.cluster;
-    const own = await readFollowed({ get: (name) => metadata.getLatest(name) });
+    const own = await readFollowedDocuments({ get: (name) => metadata.getLatest(name) });
     const backups = `The backups in ${store.location}`;
     if (hasOtherKeys(documents, own)) return `${backups} have the keys of another cluster`;
     const scopes = findUndestroyed(documents, own);

@@ -10,16 +10,16 @@ import { readLog } from "#runtime/partition/backup/read-log";
 import { notLeader } from "#runtime/partition/inspection/leader-question";
 import type { PartitionProcessor } from "#runtime/partition/processor";
 import type { PartitionImage } from "#runtime/partition-store/index";
-import { CATALOG_KEY, type Part, partsPrefix } from "./backup-format.ts";
+import { type BackupPart, CATALOG_KEY, partsPrefix } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
-import { BackupPace, type Load } from "./backup-pace.ts";
+import { BackupPace, type NodeLoadSample } from "./backup-pace.ts";
 import { readCatalog } from "./catalog.ts";
 import { continuesFrom } from "./cut-marks.ts";
 import { LeaderCall } from "./leader-call.ts";
 import { partBounds } from "./part-bounds.ts";
 import { PartWriter } from "./parts.ts";
 
-interface Place {
+interface IndexAndTerm {
   readonly index: number;
   readonly term: number;
 }
@@ -37,9 +37,9 @@ export interface RecordsRequest {
 /**
  * The response to a `RecordsRequest`. `parts` is missing if the replica cannot provide the records.
  */
-export interface RecordsAnswer {
+export interface RecordsResponse {
   readonly term: number;
-  readonly parts?: Part[];
+  readonly parts?: BackupPart[];
   /** Set if the records in the log do not continue from the given cut. */
   readonly isForeign?: true;
   /** Set if the replica has not applied all requested records. */
@@ -53,27 +53,29 @@ interface PartitionChoice {
 export interface ImageRequest extends PartitionChoice {
   readonly id: number;
   /**
-   * The index that `OPEN` returned. If that call was repeated, the node may hold a later image by
+   * The index that `OPEN_IMAGE` returned. If that call was repeated, the node may hold a later image by
    * now.
    */
   readonly index: number;
-  readonly known: readonly Part[];
+  readonly known: readonly BackupPart[];
 }
 
 /**
  * Marks a cut in a partition's log, and returns its latest cut. That has a higher number if another
  * node has made a cut meanwhile.
  */
-export const MARK = new LeaderCall<number, Place & { readonly number: number }>("mark");
+export const MARK_CUT = new LeaderCall<number, IndexAndTerm & { readonly number: number }>("mark");
 /** Writes records to the store. */
-export const RECORDS = new LeaderCall<RecordsRequest, RecordsAnswer>("records");
+export const SAVE_RECORDS = new LeaderCall<RecordsRequest, RecordsResponse>("records");
 /**
- * Like `RECORDS`, but served by any node. A node without a replica of the partition responds with
+ * Like `SAVE_RECORDS`, but served by any node. A node without a replica of the partition responds with
  * null.
  */
 export const RECORDS_SERVICE = "backups.records";
 /** Takes an image for the backup with that id. The node keeps it for `IMAGE_SERVICE`. */
-export const OPEN = new LeaderCall<number, Place & { readonly nodeId: number }>("open");
+export const OPEN_IMAGE = new LeaderCall<number, IndexAndTerm & { readonly nodeId: number }>(
+  "open",
+);
 export const IMAGE_SERVICE = "backups.image";
 
 const RECORDS_PART_BYTES = 4 * 1024 * 1024;
@@ -91,10 +93,10 @@ interface OpenImage {
 
 /**
  * Serves the backup controller's requests for this node's replicas. An image is taken in two steps:
- * `OPEN` takes a snapshot of the engine and holds it under a lease, and `IMAGE_SERVICE` later
+ * `OPEN_IMAGE` takes a snapshot of the engine and holds it under a lease, and `IMAGE_SERVICE` later
  * writes it to the store at a throttled pace.
  */
-export class PartitionWork {
+export class PartitionBackupWorker {
   readonly #host: BackupHost;
   /** By partition. */
   readonly #images = new Map<number, OpenImage>();
@@ -108,10 +110,10 @@ export class PartitionWork {
 
   constructor(host: BackupHost) {
     this.#host = host;
-    MARK.answer(host, async (number, processor) => {
+    MARK_CUT.answer(host, async (number, processor) => {
       return { ...(await processor.markCut(number)), term: processor.log.term };
     });
-    RECORDS.answer(host, (request, processor) =>
+    SAVE_RECORDS.answer(host, (request, processor) =>
       this.#track(this.#records(request, processor, () => processor.isLeader)),
     );
     host.cluster.calls.register(RECORDS_SERVICE, async (payload) => {
@@ -122,7 +124,7 @@ export class PartitionWork {
       const range = { ...request, isFollowed: false };
       return encodeJson(await this.#track(this.#records(range, processor, isThere)));
     });
-    OPEN.answer(host, (id, processor) => this.#track(this.#open(id, processor)));
+    OPEN_IMAGE.answer(host, (id, processor) => this.#track(this.#open(id, processor)));
     host.cluster.calls.register(IMAGE_SERVICE, async (payload, _node, call) => {
       const caller = new AbortController();
       call.onAbandoned(() => caller.abort());
@@ -142,7 +144,7 @@ export class PartitionWork {
    * Extends the leases of the running backup's images. Drops the images of backups up to `endedId`,
    * and those whose lease has expired.
    */
-  hear(runningId: number | undefined, endedId: number): void {
+  updateLeases(runningId: number | undefined, endedId: number): void {
     const nowMs = this.#host.clock.monotonicMs();
     for (const open of this.#images.values()) {
       if (open.id === runningId) open.untilMs = nowMs + IMAGE_LEASE_MS;
@@ -160,7 +162,7 @@ export class PartitionWork {
     request: RecordsRequest,
     processor: PartitionProcessor,
     mayGoOn: () => boolean,
-  ): Promise<RecordsAnswer> {
+  ): Promise<RecordsResponse> {
     const { store, scheduler } = this.#host;
     const { term } = processor.log;
     if (request.upTo > processor.log.appliedIndex) return { term, isBehind: true };
@@ -200,7 +202,7 @@ export class PartitionWork {
     return { nodeId: this.#host.cluster.membership.self.nodeId, index: image.index, term };
   }
 
-  async #write(request: ImageRequest, signal: AbortSignal): Promise<Part[]> {
+  async #write(request: ImageRequest, signal: AbortSignal): Promise<BackupPart[]> {
     const { id, partitionId, index, known } = request;
     const { store } = this.#host;
     const open = this.#images.get(partitionId);
@@ -231,7 +233,7 @@ export class PartitionWork {
     return writer.finish();
   }
 
-  #load(): Load {
+  #load(): NodeLoadSample {
     const { partitions, clock, busyShare } = this.#host;
     let applied = 0;
     for (const id of partitions.partitionIds)

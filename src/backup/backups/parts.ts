@@ -1,7 +1,7 @@
 /** Writes and reads streams of bytes as parts in the store. */
 import { subtle } from "node:crypto";
 import type { ObjectStore } from "#platform/object-store/object-store";
-import { damaged, getObject, type Part, sha256Of } from "./backup-format.ts";
+import { type BackupPart, backupDamagedError, getObject, sha256Of } from "./backup-format.ts";
 
 /** The most concurrent uploads or downloads of parts for one stream. */
 const PARTS_AT_ONCE = 4;
@@ -17,14 +17,14 @@ export interface PartWriterOptions {
    * Objects that already exist. A part with the same checksum refers to them instead of being
    * written.
    */
-  readonly known?: readonly Part[];
+  readonly known?: readonly BackupPart[];
 }
 
 /** Uploads parts in the background while the caller produces the next ones. */
 export class PartWriter {
   readonly #options: PartWriterOptions;
-  readonly #known = new Map<string, Part>();
-  readonly #parts: Promise<Part>[] = [];
+  readonly #known = new Map<string, BackupPart>();
+  readonly #parts: Promise<BackupPart>[] = [];
   #pieces: Uint8Array[] = [];
   #bytes = 0;
 
@@ -52,12 +52,12 @@ export class PartWriter {
   }
 
   /** Resolves when all parts are durable. */
-  async finish(): Promise<Part[]> {
+  async finish(): Promise<BackupPart[]> {
     await this.endPart();
     return Promise.all(this.#parts);
   }
 
-  async #write(bytes: Buffer): Promise<Part> {
+  async #write(bytes: Buffer): Promise<BackupPart> {
     const { store, prefix, inlineBytesMax } = this.#options;
     if (bytes.length <= inlineBytesMax) return { base64: bytes.toString("base64") };
     const sha256 = await checksumOf(bytes, store);
@@ -77,7 +77,10 @@ async function checksumOf(bytes: Uint8Array, { isSimulated }: ObjectStore): Prom
 }
 
 /** Writes bytes as one part. */
-export async function writePart(options: PartWriterOptions, bytes: Uint8Array): Promise<Part> {
+export async function writePart(
+  options: PartWriterOptions,
+  bytes: Uint8Array,
+): Promise<BackupPart> {
   const writer = new PartWriter(options);
   writer.add(bytes);
   const [part = { base64: "" }] = await writer.finish();
@@ -85,27 +88,27 @@ export async function writePart(options: PartWriterOptions, bytes: Uint8Array): 
 }
 
 /** @throws ServerError `BACKUP_DAMAGED`, or the store's error */
-export async function readPart(store: ObjectStore, part: Part): Promise<Uint8Array> {
+export async function readPart(store: ObjectStore, part: BackupPart): Promise<Uint8Array> {
   if (!("key" in part)) return Buffer.from(part.base64, "base64");
   const object = await getObject(store, part.key, part.bytes);
-  if (object === undefined) throw damaged(part.key, "it is missing");
+  if (object === undefined) throw backupDamagedError(part.key, "it is missing");
   const sha256 = await checksumOf(object.bytes, store);
-  if (sha256 !== part.sha256) throw damaged(part.key, "its checksum is wrong");
+  if (sha256 !== part.sha256) throw backupDamagedError(part.key, "its checksum is wrong");
   return object.bytes;
 }
 
 export function readParts(
   store: ObjectStore,
-  parts: Iterable<Part> | AsyncIterable<Part>,
+  parts: Iterable<BackupPart> | AsyncIterable<BackupPart>,
 ): AsyncGenerator<Uint8Array> {
-  return inOrder(parts, PARTS_AT_ONCE, (part) => readPart(store, part));
+  return mapInOrder(parts, PARTS_AT_ONCE, (part) => readPart(store, part));
 }
 
 /**
  * Runs `work` for up to `atOnce` items concurrently, and yields the results in the order of the
  * items.
  */
-export async function* inOrder<Item, Result>(
+export async function* mapInOrder<Item, Result>(
   items: Iterable<Item> | AsyncIterable<Item>,
   atOnce: number,
   work: (item: Item) => Promise<Result>,
@@ -127,12 +130,12 @@ function started<T>(work: Promise<T>): Promise<T> {
   return work;
 }
 
-export function bytesOf(parts: readonly Part[]): number {
-  const sizeOf = (part: Part) =>
+export function bytesOf(parts: readonly BackupPart[]): number {
+  const sizeOf = (part: BackupPart) =>
     "key" in part ? part.bytes : Buffer.byteLength(part.base64, "base64");
   return parts.reduce((sum, part) => sum + sizeOf(part), 0);
 }
 
-export function keysOf(parts: readonly Part[]): string[] {
+export function keysOf(parts: readonly BackupPart[]): string[] {
   return parts.flatMap((part) => ("key" in part ? [part.key] : []));
 }

@@ -3,21 +3,21 @@ import { decodeJson } from "#base/json-bytes";
 import type { ClusterSeed } from "#cluster";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import {
+  type ArchiveSegment,
+  type BackupPart,
+  backupDamagedError,
   type Cut,
-  damaged,
   decodeDocument,
   documentsSchema,
   getObject,
   KEYS_KEY,
-  type Part,
   readFile,
-  type Segment,
   segmentKey,
 } from "./backup-format.ts";
 import { type CutMark, continuesFrom } from "./cut-marks.ts";
 import { readableUntil, readSegment } from "./log-chain.ts";
 import { combineDocuments } from "./newest-documents.ts";
-import { inOrder, readPart } from "./parts.ts";
+import { mapInOrder, readPart } from "./parts.ts";
 import type { RestorePoint } from "./restore-point.ts";
 
 const SEGMENTS_AT_ONCE = 16;
@@ -33,7 +33,7 @@ interface Joint extends CutMark {
  * A part of the archive. The first part of each partition in a segment has the cut that it must
  * continue from.
  */
-export type ArchivedPart = Part & { readonly joint?: Joint };
+export type ArchivedPart = BackupPart & { readonly joint?: Joint };
 
 /**
  * Walks the archive from the backup to the wanted cut, and checks that it has no gap.
@@ -47,24 +47,24 @@ export async function walkArchive(
 ): Promise<ClusterSeed["documents"]> {
   let { documents, hasKeys, cut: reached } = manifest;
   const first = manifest.log?.segment ?? 0;
-  const places = Array.from({ length: target ? target.segment - first + 1 : 0 }, (_, offset) => {
+  const positions = Array.from({ length: target ? target.segment - first + 1 : 0 }, (_, offset) => {
     return { chain: target?.chain ?? 0, segment: first + offset };
   });
-  const segments = inOrder(places, SEGMENTS_AT_ONCE, async (place) => {
-    return { place, segment: await readSegment(store, place) };
+  const segments = mapInOrder(positions, SEGMENTS_AT_ONCE, async (position) => {
+    return { place: position, segment: await readSegment(store, position) };
   });
   try {
-    for await (const { place, segment } of segments) {
+    for await (const { place: position, segment } of segments) {
       const last = segment.cuts.at(-1) as Cut;
       if (last.number <= reached.number) continue;
       if (segment.after.some((after, id) => after > (reached.indexes[id] ?? 0))) {
-        throw damaged(segmentKey(place), "records before it are missing");
+        throw backupDamagedError(segmentKey(position), "records before it are missing");
       }
       for (const cut of segment.cuts) {
         const counts = cut.number > reached.number && cut.number <= (target?.cut.number ?? 0);
         if (counts) documents = cut.documents ?? documents;
       }
-      await onRecords(withJoints(segment, reached, segmentKey(place)));
+      await onRecords(withJoints(segment, reached, segmentKey(position)));
       hasKeys ||= segment.hasKeys;
       reached = last;
     }
@@ -88,7 +88,7 @@ export async function* readArchived(
 ): AsyncGenerator<Uint8Array> {
   const read = async (part: ArchivedPart) => [part.joint, await readPart(store, part)] as const;
   let open: Joint | undefined;
-  for await (const [joint, bytes] of inOrder(parts, PARTS_AT_ONCE, read)) {
+  for await (const [joint, bytes] of mapInOrder(parts, PARTS_AT_ONCE, read)) {
     if (open !== undefined && joint !== undefined) throw spliced(open);
     open ??= joint;
     const continues = open && (await continuesFrom(open, bytes));
@@ -99,7 +99,7 @@ export async function* readArchived(
   if (open !== undefined) throw spliced(open);
 }
 
-function withJoints({ records }: Segment, before: Cut, key: string): ArchivedPart[][] {
+function withJoints({ records }: ArchiveSegment, before: Cut, key: string): ArchivedPart[][] {
   const { number, timeMs, indexes } = before;
   return records.map(([first = { base64: "" }, ...others], partitionId) => {
     const joint = { number, index: indexes[partitionId] ?? 0, key, timeMs };
@@ -111,5 +111,5 @@ function spliced({ key, timeMs }: Joint): unknown {
   const reason =
     "its records do not continue those before it. A copy of the cluster, or a node with an older " +
     "disk, has written to this archive";
-  return readableUntil(damaged(key, reason), timeMs);
+  return readableUntil(backupDamagedError(key, reason), timeMs);
 }

@@ -8,29 +8,29 @@ import { ServerError } from "#core/errors/index";
 import { NEWEST_FORMAT } from "#core/records/formats";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import {
-  type Catalog,
+  type BackupCatalog,
+  type BackupManifest,
+  type BackupOrigin,
+  backupTooNewError,
   type CatalogEntry,
   CLUSTERS_FOLDER,
   isoTime,
-  type Manifest,
   manifestKey,
   manifestSchema,
-  type Origin,
   readFile,
-  tooNew,
 } from "./backup-format.ts";
 import { readCatalog } from "./catalog.ts";
 import { folderOf, readOwner } from "./folder-book.ts";
-import { type ArchivedCut, findCut, findEnd, readableUntil } from "./log-chain.ts";
+import { type ArchivedCut, findChainEnd, findCut, readableUntil } from "./log-chain.ts";
 
 /** The folder of one cluster. */
 interface BackupFolder {
   readonly store: ObjectStore;
-  readonly catalog: Origin & Pick<Catalog, "backups">;
+  readonly catalog: BackupOrigin & Pick<BackupCatalog, "backups">;
 }
 
 /** Selects what to restore. Without a name and a time, it selects the newest moment. */
-export interface RestoreWish {
+export interface RestoreSelector {
   /**
    * The name of a backup, or `latest`. A named backup without a time is restored to its own moment.
    */
@@ -46,7 +46,7 @@ export interface RestoreWish {
 export interface RestorePoint {
   /** The folder of the cluster. */
   readonly store: ObjectStore;
-  readonly manifest: Manifest;
+  readonly manifest: BackupManifest;
   /** The cut up to which the archived log is applied. Undefined to restore the backup's own cut. */
   readonly target: ArchivedCut | undefined;
   readonly timeMs: number;
@@ -73,7 +73,7 @@ export async function listBackups(root: ObjectStore): Promise<BackupList[]> {
 export async function describeFolder({ store, catalog }: BackupFolder): Promise<BackupList> {
   const windows: RestoreWindow[] = [];
   for (const [chain, [first]] of Map.groupBy(catalog.backups, ({ log }) => log?.chain)) {
-    const end = chain === undefined ? chain : await findEnd(store, chain);
+    const end = chain === undefined ? chain : await findChainEnd(store, chain);
     if (first === undefined || end === undefined || end.cut.timeMs <= timeOf(first)) continue;
     windows.push({ from: first.summary.time, until: isoTime(end.cut.timeMs) });
   }
@@ -88,15 +88,15 @@ export async function describeFolder({ store, catalog }: BackupFolder): Promise<
  */
 export async function chooseRestorePoint(
   root: ObjectStore,
-  wish: RestoreWish,
+  selector: RestoreSelector,
 ): Promise<RestorePoint> {
   const all = await Promise.all((await findFolders(root)).map(withOwner));
-  const folders = all.filter(({ heir }) => heir === (wish.heir ?? heir));
+  const folders = all.filter(({ heir }) => heir === (selector.heir ?? heir));
   const byHeir = Map.groupBy(folders, ({ heir }) => heir).values();
-  const points = (await Promise.all(byHeir.map((each) => findAmongHeirs(each, wish)))).flat();
+  const points = (await Promise.all(byHeir.map((each) => findAmongHeirs(each, selector)))).flat();
   const [point] = points;
   if (point === undefined)
-    throw notFound(root, await Promise.all(folders.map(describeFolder)), wish);
+    throw notFound(root, await Promise.all(folders.map(describeFolder)), selector);
   if (points.length === 1) return point;
   const choices = points.map(({ store, manifest, timeMs }) => {
     return `"${store.location}" (cluster "${manifest.clusterName}", as of ${isoTime(timeMs)})`;
@@ -121,15 +121,15 @@ async function withOwner(folder: BackupFolder) {
  */
 async function findAmongHeirs(
   folders: readonly Awaited<ReturnType<typeof withOwner>>[],
-  wish: RestoreWish,
+  selector: RestoreSelector,
 ): Promise<RestorePoint[]> {
   const ageOf = ({ catalog, heir }: (typeof folders)[number]) =>
     catalog.clusterFingerprint === heir ? Number.MAX_SAFE_INTEGER : (catalog.backups[0]?.id ?? 0);
   const points: RestorePoint[] = [];
   for (const folder of folders.toSorted((left, right) => ageOf(right) - ageOf(left))) {
-    const point = await findPoint(folder, wish);
+    const point = await findPoint(folder, selector);
     if (point !== undefined) points.push({ ...point, formerOrigin: folder.formerOrigin });
-    if (point !== undefined && (wish.name ?? "latest") === "latest") break;
+    if (point !== undefined && (selector.name ?? "latest") === "latest") break;
   }
   return points;
 }
@@ -148,7 +148,7 @@ async function findFolders(root: ObjectStore): Promise<BackupFolder[]> {
 
 async function findPoint(
   { store, catalog }: BackupFolder,
-  { name = "latest", atMs }: RestoreWish,
+  { name = "latest", atMs }: RestoreSelector,
 ): Promise<RestorePoint | undefined> {
   const named = catalog.backups.filter(({ summary }) => name === "latest" || summary.name === name);
   const isEarlier = (entry: CatalogEntry) => atMs === undefined || timeOf(entry) <= atMs;
@@ -180,7 +180,7 @@ async function pointFrom(
   const untilMs = atMs ?? Number.POSITIVE_INFINITY;
   const key = manifestKey(base.id);
   const manifest = await readFile(store, key, manifestSchema);
-  if (manifest.summary.format > NEWEST_FORMAT) throw tooNew(key);
+  if (manifest.summary.format > NEWEST_FORMAT) throw backupTooNewError(key);
   const log = isFollowed ? manifest.log : undefined;
   const { found, next = "end" } = (log && (await findCut(store, log, untilMs))) ?? {};
   const target = found !== undefined && found.cut.number > manifest.cut.number ? found : undefined;
@@ -191,12 +191,16 @@ async function pointFrom(
   return atMs === undefined ? point : undefined;
 }
 
-function notFound(root: ObjectStore, lists: readonly BackupList[], wish: RestoreWish): ServerError {
+function notFound(
+  root: ObjectStore,
+  lists: readonly BackupList[],
+  selector: RestoreSelector,
+): ServerError {
   const backups = lists.flatMap((list) => list.backups);
   if (backups.length === 0) {
     return new ServerError("BACKUP_NOT_FOUND", `There is no backup in ${root.location}`);
   }
-  const { name = "latest", atMs } = wish;
+  const { name = "latest", atMs } = selector;
   const named = name === "latest" ? "" : ` named "${name}"`;
   const reaching = atMs === undefined ? "" : ` that reaches ${isoTime(atMs)}`;
   const distance = (time: string) => Math.abs(Date.parse(time) - (atMs ?? Number.MAX_SAFE_INTEGER));

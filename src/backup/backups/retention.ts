@@ -3,7 +3,7 @@
 import { forEachLimited } from "#async/for-each-limited";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import {
-  type Catalog,
+  type BackupCatalog,
   type CatalogEntry,
   LOG_FOLDER,
   manifestKey,
@@ -42,7 +42,10 @@ export function findExpired(
   return backups.slice(0, Math.max(0, count, backups.length - BACKUPS_MAX));
 }
 
-export function without(catalog: Catalog, gone: readonly CatalogEntry[]): Catalog {
+export function withoutBackups(
+  catalog: BackupCatalog,
+  gone: readonly CatalogEntry[],
+): BackupCatalog {
   const ids = new Set(gone.map(({ id }) => id));
   return {
     ...catalog,
@@ -51,7 +54,7 @@ export function without(catalog: Catalog, gone: readonly CatalogEntry[]): Catalo
   };
 }
 
-export function withoutRunning({ running, ...catalog }: Catalog): Catalog {
+export function withoutRunning({ running, ...catalog }: BackupCatalog): BackupCatalog {
   return running ? { ...catalog, removing: [...catalog.removing, running.id] } : catalog;
 }
 
@@ -63,7 +66,7 @@ export function withoutRunning({ running, ...catalog }: Catalog): Catalog {
  */
 export async function removeBackup(
   store: ObjectStore,
-  { backups }: Catalog,
+  { backups }: BackupCatalog,
   id: number,
 ): Promise<void> {
   const manifest = await findManifest(store, manifestKey(id));
@@ -87,7 +90,7 @@ export async function removeBackup(
  */
 export async function removeLog(
   store: ObjectStore,
-  { backups }: Catalog,
+  { backups }: BackupCatalog,
   isGrowing: boolean,
 ): Promise<void> {
   const chains = await listChains(store);

@@ -1,13 +1,13 @@
 /** Requests that a replica write a range of its log to the store. */
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import { historyOf } from "#cluster";
-import type { Part } from "./backup-format.ts";
+import type { BackupPart } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import {
-  RECORDS,
   RECORDS_SERVICE,
-  type RecordsAnswer,
   type RecordsRequest,
+  type RecordsResponse,
+  SAVE_RECORDS,
 } from "./partition-work.ts";
 
 /** Describes why records could not be saved. */
@@ -28,9 +28,9 @@ export async function saveRecords(
   host: BackupHost,
   { partitionId, term }: { readonly partitionId: number; readonly term: number },
   request: RecordsRequest,
-): Promise<Part[] | MissingRecords> {
-  const isOfHistory = (answer: RecordsAnswer) => historyOf(answer.term) === historyOf(term);
-  const first = await RECORDS.ask(host, partitionId, request);
+): Promise<BackupPart[] | MissingRecords> {
+  const isOfHistory = (answer: RecordsResponse) => historyOf(answer.term) === historyOf(term);
+  const first = await SAVE_RECORDS.ask(host, partitionId, request);
   if (first.isBehind || !isOfHistory(first)) {
     return { reason: `partition ${partitionId} was recovered without its last records` };
   }
@@ -50,7 +50,7 @@ export async function saveRecords(
       if (!isAlive) throw new Error("The node is down");
       const target = { nodeId, service: RECORDS_SERVICE };
       const bytes = await calls.call(target, payload, { timeoutMs: REPLICA_TIMEOUT_MS });
-      const answer = decodeJson<RecordsAnswer | null>(bytes);
+      const answer = decodeJson<RecordsResponse | null>(bytes);
       if (answer?.parts !== undefined && isOfHistory(answer)) return answer.parts;
       mayAppear ||= answer?.isBehind === true;
     } catch {

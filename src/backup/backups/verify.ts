@@ -2,7 +2,7 @@ import { WireFormatError } from "#base/byte-reader";
 import { decodeRecord } from "#core/records/command-codec";
 import { readEntries } from "#runtime/partition/backup/log-blocks";
 import { countRows, readBlocks } from "#runtime/partition-store/index";
-import { damaged, manifestKey } from "./backup-format.ts";
+import { backupDamagedError, manifestKey } from "./backup-format.ts";
 import { bytesOf } from "./parts.ts";
 import { type ArchivedPart, readArchived, walkArchive } from "./point-reader.ts";
 import type { RestorePoint } from "./restore-point.ts";
@@ -59,7 +59,7 @@ export async function verifyRestorePoint(
     });
   } catch (error) {
     throw error instanceof WireFormatError
-      ? damaged(manifestKey(manifest.id), error.message)
+      ? backupDamagedError(manifestKey(manifest.id), error.message)
       : error;
   }
   return counts;

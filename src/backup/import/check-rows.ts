@@ -54,7 +54,7 @@ export function readRows(body: Uint8Array): readonly ImportedRow[] {
 }
 
 /** Returns the partition key of an imported row, or of a row's name. */
-export function placeOf(
+export function partitionKeyOfRow(
   row: { readonly instance: string } | { readonly id: InvocationId },
 ): bigint {
   if ("id" in row) return partitionKeyOf(row.id);
@@ -89,8 +89,8 @@ function checkInvocation(row: ImportedInvocation): void {
   need(isInstance(instanceOf(target)) && !service.includes("/"), "a valid service");
   need((serviceType === "service") === (key === undefined), "a key exactly for keyed services");
   need(["shared", OWN_HANDLERS[serviceType]].includes(handlerType), "a handler of its service");
-  const isAtHome = placeOf({ instance: instanceOf(target) }) === partitionKeyOf(id);
-  need(isAtHome || (scope ?? key) === undefined, "an id with the partition key of its target");
+  const hasTargetKey = partitionKeyOfRow({ instance: instanceOf(target) }) === partitionKeyOf(id);
+  need(hasTargetKey || (scope ?? key) === undefined, "an id with the partition key of its target");
   if ("invocationId" in invokedBy) checkId(invokedBy.invocationId);
   checkTimes(createdAtMs, runningAtMs, executionTimeMs ?? 0, ...Object.values(retention));
   entries.forEach(checkEntry);

@@ -13,7 +13,7 @@ import type { InvocationId } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import type { Inspector, PartitionHost, PartitionScanner } from "#runtime/partition/index";
 import type { SchemaRegistry } from "#runtime/schema/index";
-import { placeOf, readRows } from "./check-rows.ts";
+import { partitionKeyOfRow, readRows } from "./check-rows.ts";
 import { digestOf, readRow } from "./row-digest.ts";
 
 const DIGESTS_INSPECTOR = "import.digests";
@@ -109,14 +109,18 @@ export class ImportService {
    * Sends rows to their partitions. Waits for all partitions even if one fails, so that a retry
    * does not overlap with this call.
    */
-  async #byPartition<Row extends Parameters<typeof placeOf>[0]>(
+  async #byPartition<Row extends Parameters<typeof partitionKeyOfRow>[0]>(
     all: readonly Row[],
-    ask: (rows: readonly Row[], partitionKey: bigint) => Promise<void>,
+    send: (rows: readonly Row[], partitionKey: bigint) => Promise<void>,
   ): Promise<void> {
-    const groups = Map.groupBy(all, (row) => this.#parts.host.partitionOfKey(placeOf(row)));
-    const asked = [...groups.values()].map((rows) => ask(rows, placeOf(rows[0] as Row)));
-    await Promise.allSettled(asked);
-    await Promise.all(asked);
+    const groups = Map.groupBy(all, (row) =>
+      this.#parts.host.partitionOfKey(partitionKeyOfRow(row)),
+    );
+    const requests = [...groups.values()].map((rows) =>
+      send(rows, partitionKeyOfRow(rows[0] as Row)),
+    );
+    await Promise.allSettled(requests);
+    await Promise.all(requests);
   }
 
   async #findObstacle(): Promise<string | undefined> {

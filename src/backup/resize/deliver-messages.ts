@@ -14,13 +14,13 @@ import {
   PartitionTables,
   StoreFlusher,
 } from "#runtime/partition-store/index";
-import { partitionIn, partitionOf, type Side } from "./transfer.ts";
+import { type PartitionedEngine, partitionIn, partitionOf } from "./transfer.ts";
 
 /** The bytes of messages between two flushes, and the overhead that is counted for each message. */
 const UNWRITTEN_BYTES_MAX = 8 * 1024 * 1024;
 const MESSAGE_BYTES = 4_096;
 
-export interface Delivery {
+export interface DeliveryOptions {
   /** A position above all old logs. All messages share it, as the messages of one record do. */
   readonly position: RecordPosition;
   readonly timeMs: number;
@@ -31,7 +31,10 @@ export interface Delivery {
  * Applies all waiting messages, and those that they cause, as a paused cluster would. Receivers
  * drop duplicates. The loop terminates, since no handler runs.
  */
-export async function deliverMessages(side: Side, delivery: Delivery): Promise<void> {
+export async function deliverMessages(
+  side: PartitionedEngine,
+  delivery: DeliveryOptions,
+): Promise<void> {
   const { engine, partitionCount } = side;
   const { position, timeMs, signal } = delivery;
   const shared = { budgets: createCacheBudgets(), format: () => NEWEST_FORMAT };

@@ -3,14 +3,14 @@ import type { CataloguedService } from "#core/state-machine/objects/catalogue";
 import { CATALOGUED_SERVICES } from "#runtime/partition-store/catalogue-rows";
 import { PartitionTables } from "#runtime/partition-store/index";
 import { prefixOf } from "#runtime/partition-store/row-layout";
-import type { Transfer } from "./transfer.ts";
+import type { RowTransfer } from "./transfer.ts";
 
 /**
  * Keeps the time since which writes have been tracked, so that the objects' idle time keeps
  * counting. The first leader adds the rest from the rules, and scans the objects to rebuild the
  * queue and the index.
  */
-export async function mergeCatalogue(transfer: Transfer, target: number): Promise<void> {
+export async function mergeCatalogue(transfer: RowTransfer, target: number): Promise<void> {
   const sources = transfer.sourcesOf(target);
   const found = new Map<string, CataloguedService[]>();
   for (const source of sources) {

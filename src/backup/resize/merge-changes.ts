@@ -30,16 +30,16 @@ import {
   tablePrefix,
   uint64Key,
 } from "#runtime/partition-store/keys";
-import { readRows, type Side, type Transfer } from "./transfer.ts";
+import { type PartitionedEngine, type RowTransfer, readRows } from "./transfer.ts";
 
 /** Names of the feed's current destinations. Positions of former destinations are dropped. */
-export interface Destinations {
+export interface FeedDestinations {
   readonly kafka: string | undefined;
   readonly export: string | undefined;
 }
 
 /** The feed of the old partitions. */
-export interface OldFeed {
+export interface OldChangeFeed {
   /** The head with the latest settings. */
   readonly latest: ChangeLogHead;
   /**
@@ -49,7 +49,7 @@ export interface OldFeed {
   readonly heads: ReadonlyMap<number, ChangeLogHead>;
   /** The highest number of any change. */
   readonly lastNumber: number;
-  readonly destinations: Destinations;
+  readonly destinations: FeedDestinations;
 }
 
 /**
@@ -57,10 +57,10 @@ export interface OldFeed {
  * @throws ServerError `INVALID_ARGUMENT` if a destination has lost changes
  */
 export async function readFeed(
-  { engine, partitionCount }: Side,
-  destinations: Destinations,
+  { engine, partitionCount }: PartitionedEngine,
+  destinations: FeedDestinations,
   logger: Logger,
-): Promise<OldFeed | undefined> {
+): Promise<OldChangeFeed | undefined> {
   const all: [number, ChangeLogHead][] = [];
   for (let source = 0; source < partitionCount; source++) {
     const stored = await engine.get(tablePrefix(source, TABLES.changeHead));
@@ -111,7 +111,7 @@ function waitingPrefix(target: number): Uint8Array {
 }
 
 /** Stages the changes of an old partition in their new partitions. */
-export async function moveChanges(transfer: Transfer, source: number, feed: OldFeed) {
+export async function moveChanges(transfer: RowTransfer, source: number, feed: OldChangeFeed) {
   const head = feed.heads.get(source);
   if (head === undefined) return;
   const upTo = (name: string | undefined) =>
@@ -139,7 +139,7 @@ function keyOf(change: FeedChange): bigint {
 }
 
 /** Numbers the staged changes of a new partition, and writes the head of its feed. */
-export async function mergeChanges(transfer: Transfer, target: number, feed: OldFeed) {
+export async function mergeChanges(transfer: RowTransfer, target: number, feed: OldChangeFeed) {
   const { latest, lastNumber, destinations } = feed;
   const settings = latest.settings && withNewShare(latest.settings, transfer);
   const start = { number: lastNumber, mark: 0 };
@@ -169,7 +169,7 @@ export async function mergeChanges(transfer: Transfer, target: number, feed: Old
 }
 
 /** Scales the size limit of each partition, so that all together keep as many bytes as before. */
-function withNewShare(settings: ChangeLogSettings, { from, to }: Transfer): ChangeLogSettings {
+function withNewShare(settings: ChangeLogSettings, { from, to }: RowTransfer): ChangeLogSettings {
   const bytesMax = Math.ceil((settings.bytesMax * from.partitionCount) / to.partitionCount);
   return { ...settings, bytesMax };
 }

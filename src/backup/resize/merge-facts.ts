@@ -11,7 +11,7 @@ import { INITIAL_METADATA, type PartitionMetadata } from "#runtime/partition-sto
 const OUTDATED: PartitionRule = { kind: "pause", path: QUEUE_MARK };
 
 /** The return type requires every field, so that a new field needs an explicit decision here. */
-export function mergeFacts(
+export function mergePartitionMetadata(
   sources: readonly PartitionMetadata[],
   { appliedIndex, sequence }: Pick<PartitionMetadata, "appliedIndex" | "sequence">,
 ): PartitionMetadata & Record<keyof PartitionMetadata, unknown> {
@@ -36,10 +36,10 @@ export function mergeFacts(
  * The rule lists differ if a change had not reached all partitions at the cut. Their union then
  * applies until the leader proposes the current list, which starts the waiters that it unblocks.
  */
-function mergeRules(books: readonly (readonly PartitionRule[])[]): readonly PartitionRule[] {
-  const [first = []] = books;
-  if (books.every((book) => areSameRules(book, first))) return first;
-  const all = new Map([...books.flat(), OUTDATED].map((rule) => [nameOf(rule), rule]));
+function mergeRules(ruleLists: readonly (readonly PartitionRule[])[]): readonly PartitionRule[] {
+  const [first = []] = ruleLists;
+  if (ruleLists.every((ruleList) => areSameRules(ruleList, first))) return first;
+  const all = new Map([...ruleLists.flat(), OUTDATED].map((rule) => [nameOf(rule), rule]));
   const isLast = ({ kind }: PartitionRule) => Number(kind === "lineage");
   return [...all.values()].sort((left, right) => isLast(left) - isLast(right));
 }

@@ -22,7 +22,7 @@ import {
   tablePrefix,
   textKey,
 } from "#runtime/partition-store/keys";
-import type { Transfer } from "./transfer.ts";
+import type { RowTransfer } from "./transfer.ts";
 
 /** The key range and the producer rows that one old partition contributes to a new one. */
 interface Share {
@@ -30,7 +30,7 @@ interface Share {
   readonly rows: ReadonlyMap<string, ProducerRow>;
 }
 
-export async function mergeProducers(transfer: Transfer, target: number): Promise<void> {
+export async function mergeProducers(transfer: RowTransfer, target: number): Promise<void> {
   const own = equalKeyRange(target, transfer.to.partitionCount);
   const shares: Share[] = [];
   for (const source of transfer.sourcesOf(target)) {
@@ -65,14 +65,14 @@ function mergeRows(shares: readonly Share[], id: string): ProducerRow | undefine
     return { ...latest, behind: ranges.filter(({ nextOffset }) => nextOffset <= latest.offset) };
   });
   // A restored source resumes from the lowest offset up to which any partition is complete.
-  const floors = latestOfEach(parts.flatMap((part) => part.floors)).flatMap((latest) => {
+  const lowWatermarks = latestOfEach(parts.flatMap((part) => part.floors)).flatMap((latest) => {
     const offsets = parts.flatMap(
       (part) =>
         resumeOffsetOf(findLike(part.streams, latest), findLike(part.floors, latest)?.offset) ?? [],
     );
     return offsets.length < parts.length ? [] : { ...latest, offset: Math.min(...offsets) };
   });
-  return { epoch, streams, floors };
+  return { epoch, streams, floors: lowWatermarks };
 }
 
 /** For each stream, the highest mark of its latest generation. */

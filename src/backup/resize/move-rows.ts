@@ -21,7 +21,7 @@ import {
   tablePrefix,
 } from "#runtime/partition-store/keys";
 import { readTimerKey } from "#runtime/partition-store/timer-keys";
-import type { Transfer } from "./transfer.ts";
+import type { RowTransfer } from "./transfer.ts";
 
 /**
  * A function returns the partition key of a row, which then moves unchanged. Other modules build
@@ -104,9 +104,9 @@ function firstKey(): bigint {
 export class RowMover {
   /** The highest sequence number of any inbox entry, waiter or page, in any partition. */
   sequence: number;
-  readonly #transfer: Transfer;
+  readonly #transfer: RowTransfer;
 
-  constructor(transfer: Transfer, sequence: number) {
+  constructor(transfer: RowTransfer, sequence: number) {
     this.#transfer = transfer;
     this.sequence = sequence;
   }

@@ -12,14 +12,14 @@ import { PartitionImage } from "#runtime/partition-store/index";
 import { tablePrefixes } from "#runtime/partition-store/keys";
 import { deliverMessages } from "./deliver-messages.ts";
 import { mergeCatalogue } from "./merge-catalogue.ts";
-import { type Destinations, mergeChanges, moveChanges, readFeed } from "./merge-changes.ts";
-import { mergeFacts } from "./merge-facts.ts";
+import { type FeedDestinations, mergeChanges, moveChanges, readFeed } from "./merge-changes.ts";
+import { mergePartitionMetadata } from "./merge-facts.ts";
 import { mergeProducers } from "./merge-producers.ts";
 import { RowMover } from "./move-rows.ts";
-import { partitionIn, Transfer } from "./transfer.ts";
+import { partitionIn, RowTransfer } from "./transfer.ts";
 
 /** A temporary engine. */
-export interface Scratch {
+export interface ScratchEngine {
   readonly engine: KeyValueEngine;
   /** Closes the engine, and removes its files. */
   discard(): Promise<void>;
@@ -27,7 +27,7 @@ export interface Scratch {
 
 export interface ResizeOptions {
   readonly partitionCount: number;
-  openScratch(name: string): Promise<Scratch>;
+  openScratch(name: string): Promise<ScratchEngine>;
   readonly clock: Pick<Clock, "nowMs">;
   readonly logger: Logger;
   readonly signal: AbortSignal | undefined;
@@ -44,7 +44,7 @@ export function resizeSeed(seed: ClusterSeed, options: ResizeOptions): ClusterSe
   // and waiting requests.
   const index = seed.partitions.reduce((highest, each) => Math.max(highest, each.index), 0) + 1;
   const term = seed.partitions.reduce((highest, each) => Math.max(highest, each.term), 1);
-  let resized: Promise<Scratch> | undefined;
+  let resized: Promise<ScratchEngine> | undefined;
   let unread = partitionCount;
 
   async function* chunks(partitionId: number): AsyncIterable<Uint8Array> {
@@ -81,11 +81,11 @@ async function resize(
   seed: ClusterSeed,
   position: RecordPosition,
   options: ResizeOptions,
-): Promise<Scratch> {
+): Promise<ScratchEngine> {
   const { openScratch, partitionCount, clock, logger, signal } = options;
   const old = await openScratch("old");
   const from = { engine: old.engine, partitionCount: seed.partitionCount };
-  let resized: Scratch | undefined;
+  let resized: ScratchEngine | undefined;
   try {
     for (const partition of seed.partitions) {
       signal?.throwIfAborted();
@@ -96,7 +96,7 @@ async function resize(
     logger.info("Changing the number of partitions", counts);
     await deliverMessages(from, { position, timeMs: clock.nowMs(), signal });
     resized = await openScratch("new");
-    const transfer = new Transfer(from, { engine: resized.engine, partitionCount }, signal);
+    const transfer = new RowTransfer(from, { engine: resized.engine, partitionCount }, signal);
     await transferAll(transfer, position.logIndex, await destinationsOf(seed), logger);
     return resized;
   } catch (error) {
@@ -108,18 +108,18 @@ async function resize(
 }
 
 async function transferAll(
-  transfer: Transfer,
+  transfer: RowTransfer,
   appliedIndex: number,
-  destinations: Destinations,
+  destinations: FeedDestinations,
   logger: Logger,
 ): Promise<void> {
   const { from, to } = transfer;
   const feed = await readFeed(from, destinations, logger);
-  const facts: PartitionMetadata[] = [];
+  const metadata: PartitionMetadata[] = [];
   for (let source = 0; source < from.partitionCount; source++) {
-    facts.push(await new MetadataRows(tablePrefixes(source)).read(from.engine, source));
+    metadata.push(await new MetadataRows(tablePrefixes(source)).read(from.engine, source));
   }
-  const mover = new RowMover(transfer, Math.max(...facts.map(({ sequence }) => sequence)));
+  const mover = new RowMover(transfer, Math.max(...metadata.map(({ sequence }) => sequence)));
   for (let source = 0; source < from.partitionCount; source++) {
     await mover.moveAll(source);
     if (feed !== undefined) await moveChanges(transfer, source, feed);
@@ -130,15 +130,17 @@ async function transferAll(
     await mergeProducers(transfer, target);
     await mergeCatalogue(transfer, target);
     if (feed !== undefined) await mergeChanges(transfer, target, feed);
-    const sources = transfer.sourcesOf(target).map((source) => facts[source] as PartitionMetadata);
-    const merged = mergeFacts(sources, { appliedIndex, sequence: mover.sequence });
+    const sources = transfer
+      .sourcesOf(target)
+      .map((source) => metadata[source] as PartitionMetadata);
+    const merged = mergePartitionMetadata(sources, { appliedIndex, sequence: mover.sequence });
     await transfer.write((batch) =>
       new MetadataRows(tablePrefixes(target)).write(batch, merged, true),
     );
   }
 }
 
-async function destinationsOf({ documents }: ClusterSeed): Promise<Destinations> {
+async function destinationsOf({ documents }: ClusterSeed): Promise<FeedDestinations> {
   const document = documents.find(({ name }) => name === SETTINGS_FORMAT.name);
   const settings = document && (await SETTINGS_FORMAT.decode(document.contents))?.settings;
   return settings === undefined ? { kafka: undefined, export: undefined } : sinkNames(settings);

@@ -7,30 +7,30 @@ import { concat, prefixEnd, TABLE_PREFIX_BYTES, tablePrefix } from "#runtime/par
 const BATCH_BYTES = 1024 * 1024;
 
 /** An engine with all partitions of a cluster. */
-export interface Side {
+export interface PartitionedEngine {
   readonly engine: KeyValueEngine;
   readonly partitionCount: number;
 }
 
 /** The partition that an invocation belongs to. */
-export function partitionOf({ partitionCount }: Side, id: InvocationId): number {
+export function partitionOf({ partitionCount }: PartitionedEngine, id: InvocationId): number {
   return equalPartitionOf(partitionKeyOf(id), partitionCount);
 }
 
 /** Returns the options for applying records to one of the partitions. */
-export function partitionIn(side: Side, partitionId: number) {
+export function partitionIn(side: PartitionedEngine, partitionId: number) {
   const isLocal = (id: InvocationId) => partitionOf(side, id) === partitionId;
   return { engine: side.engine, partitionId, isLocal };
 }
 
 /** Reads the old partitions, and writes the new ones in batches. */
-export class Transfer {
-  readonly from: Side;
-  readonly to: Side;
+export class RowTransfer {
+  readonly from: PartitionedEngine;
+  readonly to: PartitionedEngine;
   readonly #signal: AbortSignal | undefined;
   #batch = new WriteBatch();
 
-  constructor(from: Side, to: Side, signal: AbortSignal | undefined) {
+  constructor(from: PartitionedEngine, to: PartitionedEngine, signal: AbortSignal | undefined) {
     this.from = from;
     this.to = to;
     this.#signal = signal;

@@ -108,7 +108,7 @@ function recordOf(contents: Uint8Array): PauseRecord {
 }
 
 /** Lets operators see which services are paused, and resume some or all of them. */
-export function registerRelease(
+export function registerResumeServices(
   { calls, metadata }: Pick<Cluster, "calls" | "metadata">,
   registry: Pick<SchemaRegistry, "view" | "latest">,
 ): void {
@@ -123,7 +123,7 @@ export function registerRelease(
       const text = `This resumes the whole cluster. Send "services" to ${RELEASE_SOME_SERVICE}`;
       throw new ServerError("INVALID_ARGUMENT", text);
     }
-    const { wasPaused } = await release(metadata, () => undefined);
+    const { wasPaused } = await resume(metadata, () => undefined);
     return encodeJson({ wasPaused } satisfies ClusterResumeReply);
   });
   // This is a separate service, because earlier versions would ignore the names and resume
@@ -131,7 +131,7 @@ export function registerRelease(
   calls.register(RELEASE_SOME_SERVICE, async (payload) => {
     const schema = await registry.latest();
     const names = checkNames(decodeJson<{ services?: unknown } | null>(payload)?.services, schema);
-    const { wasPaused, record } = await release(metadata, (present) => {
+    const { wasPaused, record } = await resume(metadata, (present) => {
       const released = new Set([...(present.released ?? []), ...names]);
       return { ...present, released: [...released].sort(), import: undefined };
     });
@@ -140,7 +140,7 @@ export function registerRelease(
 }
 
 /** @throws ServerError `IMPORT_UNFINISHED` */
-function release(metadata: Metadata, change: (present: PauseRecord) => PauseRecord | undefined) {
+function resume(metadata: Metadata, change: (present: PauseRecord) => PauseRecord | undefined) {
   return changePause(metadata, (present) => {
     requireComplete(present, "resumed");
     return present && change(present);

@@ -10,7 +10,7 @@ const REPORT_SERVICE = "cluster.restored";
 /**
  * The longest that the response waits for the search. After that it reports the search's progress.
  */
-const PATIENCE_MS = 1_000;
+const SEARCH_WAIT_MS = 1_000;
 /** The most invocation ids in the report. The list of invocations shows all of them. */
 const NAMED_MAX = 10;
 
@@ -27,7 +27,7 @@ export function registerRestoreReport(
   calls.register(REPORT_SERVICE, async () => {
     const document = await metadata.get(REPORT_DOCUMENT);
     const snapshots = document && decodeReport(document.contents);
-    const { ids, part } = await lostWaits.find(sleep(PATIENCE_MS, undefined, { ref: false }));
+    const { ids, part } = await lostWaits.find(sleep(SEARCH_WAIT_MS, undefined, { ref: false }));
     const invocations = [...ids.values().take(NAMED_MAX)];
     const notes = await readNotes();
     const reply: RestoreReply = {

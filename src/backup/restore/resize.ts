@@ -3,7 +3,7 @@
  * the node's disk.
  */
 import { join } from "node:path";
-import { resizeSeed, type Scratch } from "#backup/resize/resize-seed";
+import { resizeSeed, type ScratchEngine } from "#backup/resize/resize-seed";
 import type { NodeSnapshotsOptions } from "#backup/snapshots/node-snapshots";
 import type { ClusterSeed } from "#cluster";
 import { MemoryEngine } from "#engine";
@@ -21,7 +21,7 @@ export function resized(
     if (isFull) logger.error("The restore waits for space on its disk", { folder: root });
   };
   let openCount = 0;
-  const openScratch = async (name: string): Promise<Scratch> => {
+  const openScratch = async (name: string): Promise<ScratchEngine> => {
     const folder = join(root, name);
     // Each row is written once, and read once from a snapshot.
     const settings = { onFull, separatesLargeValues: false };

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import {
   backupSeed,
   chooseRestorePoint,
-  firstFolderBook,
+  initialFolderRegistry,
   type RestorePoint,
 } from "#backup/backups/index";
 import { partitionIn } from "#backup/resize/transfer";
@@ -116,7 +116,7 @@ export class NodeRestore implements SeedSource {
           "worker.snapshots.restore-from",
       );
     }
-    const folders = await firstFolderBook(point.store, clock);
+    const folders = await initialFolderRegistry(point.store, clock);
     const seed = backupSeed(point, {
       spoolFolder: join(scratchFolderOf(configuration), SPOOL_FOLDER),
       addedDocuments: [folders, ...(await this.#pause(point.store))],
@@ -150,8 +150,8 @@ export class NodeRestore implements SeedSource {
   /** Returns the document that starts the cluster paused, or none if it may run right away. */
   async #pause(source: ObjectStore): Promise<ClusterSeed["documents"]> {
     const { configuration, clock, scheduler, logger } = this.#options;
-    const isAskedFor = configuration.snapshots.restore.endsWith("paused");
-    if (isAskedFor) return [pauseDocument("restored", clock.nowMs())];
+    const isRequested = configuration.snapshots.restore.endsWith("paused");
+    if (isRequested) return [pauseDocument("restored", clock.nowMs())];
     if (!(await isStillWorking(source, { clock, scheduler }))) return [];
     logger.warn("The cluster that the snapshots are from still works: this one starts paused");
     return [pauseDocument("original-works", clock.nowMs())];

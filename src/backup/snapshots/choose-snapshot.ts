@@ -6,7 +6,7 @@ import { findLatest, listSnapshots, readMetadata } from "./read-snapshots.ts";
 import type { LatestSnapshot, RetainedSnapshot, SnapshotMetadata } from "./snapshot-format.ts";
 import { isNewer, positionOf } from "./snapshot-order.ts";
 
-export interface ChoiceOptions {
+export interface SnapshotChoiceOptions {
   readonly store: ObjectStore;
   readonly partitionId: number;
   /** Filters the snapshots when they have to be found by listing, instead of from `latest.json`. */
@@ -37,10 +37,10 @@ interface RefusedSnapshot {
  * `refuse`, and calls `next` again.
  */
 export class SnapshotChoice {
-  readonly #options: ChoiceOptions;
+  readonly #options: SnapshotChoiceOptions;
   readonly #refused = new Map<string, RefusedSnapshot>();
 
-  constructor(options: ChoiceOptions) {
+  constructor(options: SnapshotChoiceOptions) {
     this.#options = options;
   }
 
@@ -58,7 +58,7 @@ export class SnapshotChoice {
       try {
         const metadata = await readMetadata(store, { partition_id: partitionId, ...entry });
         check(metadata);
-        return { entry, metadata, passedOver: this.#tell(entry) };
+        return { entry, metadata, passedOver: this.#reportSkipped(entry) };
       } catch (error) {
         if (!this.refuse(entry, error)) throw error;
       }
@@ -91,7 +91,7 @@ export class SnapshotChoice {
     return untriedIn(await listSnapshots(store, partitionId, isWanted));
   }
 
-  #tell(entry: RetainedSnapshot): readonly string[] {
+  #reportSkipped(entry: RetainedSnapshot): readonly string[] {
     const { partitionId, nowMs, logger } = this.#options;
     const refused = [...this.#refused.values()];
     const passedOver = refused

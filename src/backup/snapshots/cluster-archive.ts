@@ -6,56 +6,59 @@ import {
   type SnapshotArchiveOptions,
 } from "./snapshot-archive.ts";
 import type { LatestSnapshot } from "./snapshot-format.ts";
-import type { SnapshotHome } from "./snapshot-home.ts";
+import type { ClusterSnapshotFolder } from "./snapshot-home.ts";
 
-export type Archive = Pick<SnapshotArchive, "location" | "latest" | "write">;
+export type ExportArchive = Pick<SnapshotArchive, "location" | "latest" | "write">;
 
 /**
  * The snapshot archive in this cluster's folder. It resolves the folder for each export, which then
  * stays in that folder.
  */
-export class ClusterArchive implements Archive {
-  readonly #home: SnapshotHome;
+export class ClusterArchive implements ExportArchive {
+  readonly #folder: ClusterSnapshotFolder;
   readonly #options: Omit<SnapshotArchiveOptions, "store" | "isStillOwn">;
 
-  constructor(home: SnapshotHome, options: Omit<SnapshotArchiveOptions, "store" | "isStillOwn">) {
-    this.#home = home;
+  constructor(
+    folder: ClusterSnapshotFolder,
+    options: Omit<SnapshotArchiveOptions, "store" | "isStillOwn">,
+  ) {
+    this.#folder = folder;
     this.#options = options;
   }
 
   get location(): string {
-    return this.#home.location;
+    return this.#folder.location;
   }
 
   latest(partitionId: number): Promise<StoredLatest | undefined> {
-    return this.#leavingOthers(async () => {
+    return this.#retryInOtherFolder(async () => {
       const archive = await this.#open("find");
       return archive.latest(partitionId);
     });
   }
 
   write(image: ExportedImage): Promise<LatestSnapshot> {
-    return this.#leavingOthers(async () => {
+    return this.#retryInOtherFolder(async () => {
       const archive = await this.#open("claim");
       return archive.write(image);
     });
   }
 
   async #open(how: "find" | "claim"): Promise<SnapshotArchive> {
-    const store = await this.#home[how]();
-    const isStillOwn = () => this.#home.isStill(store);
+    const store = await this.#folder[how]();
+    const isStillOwn = () => this.#folder.isStill(store);
     return new SnapshotArchive({ ...this.#options, store, isStillOwn });
   }
 
   /**
    * Retries in another folder if another cluster has taken over this one, as earlier versions did.
    */
-  async #leavingOthers<T>(work: () => Promise<T>): Promise<T> {
+  async #retryInOtherFolder<T>(work: () => Promise<T>): Promise<T> {
     try {
       return await work();
     } catch (error) {
       if (!hasCode(error, "SNAPSHOT_MISMATCH")) throw error;
-      this.#home.forget();
+      this.#folder.forget();
       return work();
     }
   }

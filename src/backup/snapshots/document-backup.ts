@@ -11,7 +11,7 @@ import {
   decodeClusterDocuments,
   encodeFile,
 } from "./snapshot-format.ts";
-import type { SnapshotHome } from "./snapshot-home.ts";
+import type { ClusterSnapshotFolder } from "./snapshot-home.ts";
 
 /** The prefix of the product's documents. The other documents describe the cluster's nodes. */
 const DOCUMENT_PREFIX = "schema/";
@@ -55,14 +55,17 @@ export class DocumentBackup {
    * @param isChecked writes them in any case
    * @throws ServerError the store's error
    */
-  async write(home: Pick<SnapshotHome, "claim" | "forget">, isChecked = false): Promise<void> {
-    const store = await home.claim();
+  async write(
+    folder: Pick<ClusterSnapshotFolder, "claim" | "forget">,
+    isChecked = false,
+  ): Promise<void> {
+    const store = await folder.claim();
     const state = [store.location, versionsOf(await readDocuments(this.#options.metadata))].join();
     if (state === this.#written && !isChecked) return;
     const before = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);
     if (before !== undefined && !this.#isOwn(before.bytes)) {
       // Another cluster has taken over the folder, as earlier versions did. Move to another folder.
-      home.forget();
+      folder.forget();
       return;
     }
     try {

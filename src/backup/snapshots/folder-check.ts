@@ -31,10 +31,10 @@ interface FolderReply {
 const FOLDER_SERVICE = "snapshots.folder";
 /** The fallback for earlier versions, which do not serve `FOLDER_SERVICE`. */
 const LIST_SERVICE = "snapshots.list";
-const LOOK_MS = 10_000;
+const CHECK_MS = 10_000;
 const CALL_TIMEOUT_MS = 10_000;
 /** The number of consecutive checks that must find a difference, since the file may be changing. */
-const LOOKS_MIN = 2;
+const CHECKS_MIN = 2;
 
 /**
  * Finds nodes that do not export to the same location as the others, because of a folder that is
@@ -44,7 +44,7 @@ const LOOKS_MIN = 2;
  */
 export class FolderCheck {
   readonly #options: FolderCheckOptions;
-  readonly #looks = new Map<number, number>();
+  readonly #mismatchCounts = new Map<number, number>();
   #strays: readonly StrayNode[] = [];
   #timer: ScheduledCall | undefined;
   #isClosed = false;
@@ -71,26 +71,29 @@ export class FolderCheck {
 
   #schedule(): void {
     if (this.#isClosed) return;
-    this.#timer = this.#options.scheduler.after(LOOK_MS, () => {
+    this.#timer = this.#options.scheduler.after(CHECK_MS, () => {
       // Errors are ignored here, because the exports report an unreadable store.
-      this.#look().then(
+      this.#check().then(
         () => this.#schedule(),
         () => this.#schedule(),
       );
     });
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { otherNodes, isAsking } = this.#options;
     const nodes = isAsking() ? otherNodes() : [];
     const own = nodes.length === 0 ? undefined : await this.#read();
     // Nothing can be compared until the file exists.
     const answers = own?.version == null ? [] : await this.#askAll(nodes, own.version);
-    for (const nodeId of this.#looks.keys()) {
-      if (!answers.some((stray) => stray.nodeId === nodeId)) this.#looks.delete(nodeId);
+    for (const nodeId of this.#mismatchCounts.keys()) {
+      if (!answers.some((stray) => stray.nodeId === nodeId)) this.#mismatchCounts.delete(nodeId);
     }
-    for (const { nodeId } of answers) this.#looks.set(nodeId, (this.#looks.get(nodeId) ?? 0) + 1);
-    this.#strays = answers.filter(({ nodeId }) => (this.#looks.get(nodeId) ?? 0) >= LOOKS_MIN);
+    for (const { nodeId } of answers)
+      this.#mismatchCounts.set(nodeId, (this.#mismatchCounts.get(nodeId) ?? 0) + 1);
+    this.#strays = answers.filter(
+      ({ nodeId }) => (this.#mismatchCounts.get(nodeId) ?? 0) >= CHECKS_MIN,
+    );
   }
 
   async #askAll(nodes: readonly number[], version: string): Promise<StrayNode[]> {

@@ -29,13 +29,13 @@ interface SeenBeat {
 const BEAT_MS = 20_000;
 /** The time to wait for the next heartbeat, which may be late. */
 const WATCH_MS = 1.5 * BEAT_MS;
-const LOOK_MS = 500;
+const POLL_MS = 500;
 /**
  * A cluster whose last heartbeat is older than this counts as stopped. Clock skew must be smaller.
  */
 const SEEN_MS_MAX = 15 * 60_000;
 /** The longest that a shutdown waits for the removal of the heartbeat. */
-const FAREWELL_MS = 2_000;
+const CLOSE_TIMEOUT_MS = 2_000;
 
 /**
  * Regularly writes `alive.json` beside the snapshots or backups, so that a cluster restored from
@@ -83,7 +83,7 @@ export class Heartbeat {
     const gracefulClose = this.#beating.then(async () => {
       for (const store of isWriting() ? await this.#folders() : []) await store.delete(ALIVE_KEY);
     });
-    await withTimeout(scheduler, FAREWELL_MS, Promise.allSettled([gracefulClose]));
+    await withTimeout(scheduler, CLOSE_TIMEOUT_MS, Promise.allSettled([gracefulClose]));
   }
 
   #schedule(delayMs: number): void {
@@ -121,7 +121,7 @@ export async function isStillWorking(
   if (Math.abs(clock.nowMs() - seenMs) > SEEN_MS_MAX) return false;
   const endMs = clock.monotonicMs() + WATCH_MS;
   while (clock.monotonicMs() < endMs) {
-    await sleep(scheduler, LOOK_MS);
+    await sleep(scheduler, POLL_MS);
     const next = await store.get(ALIVE_KEY, JSON_BYTES_MAX);
     // The file is gone, so the cluster has just stopped.
     if (next === undefined) return false;
@@ -131,7 +131,10 @@ export async function isStillWorking(
 }
 
 /** The last heartbeat in a folder, for `hasStopped`; undefined if there is none. */
-export async function seeBeat(store: ObjectStore, clock: Clock): Promise<SeenBeat | undefined> {
+export async function observeHeartbeat(
+  store: ObjectStore,
+  clock: Clock,
+): Promise<SeenBeat | undefined> {
   const beat = await readBeat(store);
   return beat && { version: beat.version, seenAtMs: clock.nowMs() };
 }

@@ -1,7 +1,12 @@
 /** Stores images as parts of bounded size, each an object with a checksum. */
 import { createHash } from "node:crypto";
 import type { ObjectStore } from "#platform/object-store/object-store";
-import { damaged, type ImagePart, partName, type SnapshotMetadata } from "./snapshot-format.ts";
+import {
+  type ImagePart,
+  partName,
+  type SnapshotMetadata,
+  snapshotDamagedError,
+} from "./snapshot-format.ts";
 
 /** The size of a part. Each export holds the part that it is filling in memory. */
 export const PART_BYTES = 8 * 1024 * 1024;
@@ -77,15 +82,16 @@ export async function* readImageParts(
     whole.update(bytes);
     yield bytes;
   }
-  if (whole.digest("hex") !== image.sha256) throw damaged(folder, "its image is another one");
+  if (whole.digest("hex") !== image.sha256)
+    throw snapshotDamagedError(folder, "its image is another one");
 }
 
 async function readPart(store: ObjectStore, key: string, part: ImagePart): Promise<Uint8Array> {
   const object = await store.get(key, part.bytes);
-  if (object === undefined) throw damaged(key, "it is missing");
+  if (object === undefined) throw snapshotDamagedError(key, "it is missing");
   const { bytes } = object;
   const isWhole = bytes.length === part.bytes;
   const sha256 = createHash("sha256").update(bytes).digest("hex");
-  if (!isWhole || sha256 !== part.sha256) throw damaged(key, "its checksum is wrong");
+  if (!isWhole || sha256 !== part.sha256) throw snapshotDamagedError(key, "its checksum is wrong");
   return bytes;
 }

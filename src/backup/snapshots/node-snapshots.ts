@@ -19,6 +19,7 @@ import type { PartitionHost } from "#runtime/partition/index";
 import {
   type ArchiveIdentity,
   ClusterArchive,
+  ClusterSnapshotFolder,
   DocumentBackup,
   type ExportedPartition,
   FolderCheck,
@@ -26,7 +27,6 @@ import {
   ORIGIN_DOCUMENT,
   reportSnapshots,
   SnapshotExporter,
-  SnapshotHome,
   type SnapshotMetrics,
   SnapshotServices,
 } from "./index.ts";
@@ -64,7 +64,9 @@ export class NodeSnapshots {
   readonly #store: ObjectStore;
   readonly #metrics: SnapshotMetrics;
   #exporter: SnapshotExporter | undefined;
-  #documents: { readonly home: SnapshotHome; readonly documents: DocumentBackup } | undefined;
+  #documents:
+    | { readonly snapshotFolder: ClusterSnapshotFolder; readonly documents: DocumentBackup }
+    | undefined;
   #folders: FolderCheck | undefined;
   #heartbeat: Heartbeat | undefined;
 
@@ -87,12 +89,12 @@ export class NodeSnapshots {
   /** Checks whether the snapshots have the last change of a document, and writes it if not. */
   async checkCopies(cluster: Cluster, name: string): Promise<CopyStatusByLocation> {
     if (this.#documents === undefined) throw new Error("The node is starting");
-    const { home, documents } = this.#documents;
-    const store = await home.owned();
+    const { snapshotFolder, documents } = this.#documents;
+    const store = await snapshotFolder.owned();
     if (store === undefined) return new Map();
     await cluster.metadata.getLatest(name);
     const isThere = await documents.isIn(store, name);
-    if (!isThere) await documents.write(home, true);
+    if (!isThere) await documents.write(snapshotFolder, true);
     return new Map([[store.location, isThere ? undefined : "the change is being written"]]);
   }
 
@@ -114,7 +116,7 @@ export class NodeSnapshots {
     const partitionCount = table.count;
     const nowMs = () => clock.nowMs();
     const documents = new DocumentBackup({ identity, metadata, partitionCount, nowMs });
-    const home = new SnapshotHome({
+    const snapshotFolder = new ClusterSnapshotFolder({
       root,
       clusterFingerprint,
       partitionCount,
@@ -123,21 +125,27 @@ export class NodeSnapshots {
       logger,
       documents: () => documents.encode(),
     });
-    this.#documents = { home, documents };
-    const isKeeper = () => host.processor(0)?.isLeader === true;
+    this.#documents = { snapshotFolder, documents };
+    const leadsFirstPartition = () => host.processor(0)?.isLeader === true;
     const heartbeat = new Heartbeat({
       clock,
       scheduler,
-      folder: () => home.owned(),
-      isWriting: isKeeper,
+      folder: () => snapshotFolder.owned(),
+      isWriting: leadsFirstPartition,
     });
     this.#heartbeat = heartbeat;
     const saveDocuments = async () => {
-      await documents.write(home);
+      await documents.write(snapshotFolder);
       await heartbeat.announce();
     };
     const { retainedCount } = snapshots;
-    const archive = new ClusterArchive(home, { identity, retainedCount, clock, random, logger });
+    const archive = new ClusterArchive(snapshotFolder, {
+      identity,
+      retainedCount,
+      clock,
+      random,
+      logger,
+    });
     const exporter = new SnapshotExporter({
       archive,
       triggers: {
@@ -172,9 +180,9 @@ export class NodeSnapshots {
     this.#folders = new FolderCheck({
       calls: cluster.calls,
       scheduler,
-      folder: () => home.find(),
+      folder: () => snapshotFolder.find(),
       otherNodes: () => otherHolders(cluster),
-      isAsking: isKeeper,
+      isAsking: leadsFirstPartition,
     });
     this.#folders.start();
     heartbeat.start();
@@ -198,7 +206,7 @@ export class NodeSnapshots {
 
   reportConditions(): void {
     reportSnapshots(this.#options.conditions, {
-      troubles: this.#exporter?.troubles() ?? [],
+      problems: this.#exporter?.problems() ?? [],
       strays: this.#folders?.strays ?? [],
     });
   }

@@ -6,7 +6,6 @@ import { hasCode } from "#core/errors/index";
 import { isListingRefused, type ObjectStore } from "#platform/object-store/object-store";
 import { readImageParts } from "./image-parts.ts";
 import {
-  damaged,
   decodeLatest,
   decodeMetadata,
   IMAGE_FORMAT,
@@ -16,7 +15,8 @@ import {
   latestKey,
   type RetainedSnapshot,
   type SnapshotMetadata,
-  tooNew,
+  snapshotDamagedError,
+  snapshotTooNewError,
 } from "./snapshot-format.ts";
 import { isNewer, positionOf } from "./snapshot-order.ts";
 
@@ -32,7 +32,7 @@ export interface StoredLatest<Latest = LatestSnapshot> {
   readonly damage?: string;
 }
 
-export type SnapshotPlace = Pick<LatestSnapshot, "partition_id" | "snapshot_id" | "path">;
+export type SnapshotLocation = Pick<LatestSnapshot, "partition_id" | "snapshot_id" | "path">;
 
 /**
  * Reads `latest.json` of a partition.
@@ -106,7 +106,7 @@ export async function listSnapshots(
   for (const { key } of objects) {
     const path = key.split("/")[1] ?? "";
     if (!key.endsWith("/metadata.json") || indexOfFolder(path) === undefined) continue;
-    const metadata = await readIfWhole(store, key);
+    const metadata = await readMetadataIfIntact(store, key);
     if (metadata?.partition_id !== partitionId || !isWanted(metadata)) continue;
     const { snapshot_id, min_applied_lsn, term, created_at, image } = metadata;
     const entry = { snapshot_id, min_applied_lsn, term, path, created_at, bytes: image.bytes };
@@ -131,30 +131,31 @@ export async function listSnapshots(
  */
 export async function readMetadata(
   store: ObjectStore,
-  { partition_id: partitionId, path, snapshot_id: snapshotId }: SnapshotPlace,
+  { partition_id: partitionId, path, snapshot_id: snapshotId }: SnapshotLocation,
 ): Promise<SnapshotMetadata> {
   const objectKey = `${partitionId}/${path}/metadata.json`;
   const object = await store.get(objectKey, JSON_BYTES_MAX);
-  if (object === undefined) throw damaged(objectKey, "it is missing");
+  if (object === undefined) throw snapshotDamagedError(objectKey, "it is missing");
   const metadata = decodeMetadata(object.bytes, objectKey);
   const isSame = metadata.partition_id === partitionId && metadata.snapshot_id === snapshotId;
-  if (!isSame) throw damaged(objectKey, "it is of another snapshot");
+  if (!isSame) throw snapshotDamagedError(objectKey, "it is of another snapshot");
   const { format } = metadata.image;
-  if (format !== IMAGE_FORMAT) throw tooNew(objectKey, `this build reads no "${format}"`);
+  if (format !== IMAGE_FORMAT)
+    throw snapshotTooNewError(objectKey, `this build reads no "${format}"`);
   return metadata;
 }
 
 /** Reads the image of a snapshot; see `readImageParts`. */
 export function readSnapshotImage(
   store: ObjectStore,
-  { partition_id: partitionId, path }: SnapshotPlace,
+  { partition_id: partitionId, path }: SnapshotLocation,
   metadata: SnapshotMetadata,
 ): AsyncIterable<Uint8Array> {
   return readImageParts(store, `${partitionId}/${path}`, metadata.image);
 }
 
 /** Reads `metadata.json` of a snapshot. Returns undefined if it is missing or damaged. */
-export async function readIfWhole(
+export async function readMetadataIfIntact(
   store: ObjectStore,
   objectKey: string,
 ): Promise<SnapshotMetadata | undefined> {
@@ -170,6 +171,7 @@ export async function readIfWhole(
 function checkedLatest(bytes: Uint8Array, partitionId: number): LatestSnapshot {
   const objectKey = latestKey(partitionId);
   const latest = decodeLatest(bytes, objectKey);
-  if (latest.partition_id !== partitionId) throw damaged(objectKey, "it is of another partition");
+  if (latest.partition_id !== partitionId)
+    throw snapshotDamagedError(objectKey, "it is of another partition");
   return latest;
 }

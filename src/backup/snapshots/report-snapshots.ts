@@ -1,20 +1,20 @@
 import { formatDuration } from "#base/duration";
 import type { Conditions } from "#core/conditions/condition-table";
 import type { StrayNode } from "./folder-check.ts";
-import type { ExportTrouble } from "./snapshot-exporter.ts";
+import type { ExportProblem } from "./snapshot-exporter.ts";
 
 export interface SnapshotFindings {
-  readonly troubles: readonly ExportTrouble[];
+  readonly problems: readonly ExportProblem[];
   readonly strays: readonly StrayNode[];
 }
 
 /** Reports the current snapshot problems as conditions, and clears the others. */
 export function reportSnapshots(
   conditions: Conditions,
-  { troubles, strays }: SnapshotFindings,
+  { problems, strays }: SnapshotFindings,
 ): void {
-  const failed = troubles.filter(({ failure }) => failure !== undefined);
-  const late = troubles.filter(({ failure }) => failure === undefined);
+  const failed = problems.filter(({ failure }) => failure !== undefined);
+  const late = problems.filter(({ failure }) => failure === undefined);
   conditions.replace(
     "SNAPSHOT_FAILED",
     failed.map(({ partitionId: partition, failure = "" }) => ({ partition, detail: failure })),

@@ -15,9 +15,9 @@ import {
   CLUSTER_BYTES_MAX,
   CLUSTER_KEY,
   type ClusterDocumentsFile,
-  damaged,
   decodeClusterDocuments,
   type SnapshotMetadata,
+  snapshotDamagedError,
 } from "./snapshot-format.ts";
 
 export interface RestoreOptions {
@@ -77,7 +77,7 @@ export async function readSeed(given: RestoreOptions): Promise<RestoredSeed> {
   checkOrigin(options, CLUSTER_KEY, cluster);
   const partitionCount = cluster.num_partitions;
   if (partitionCount < 1 || partitionCount > PARTITION_COUNT_MAX) {
-    throw damaged(CLUSTER_KEY, `a cluster has no ${partitionCount} partitions`);
+    throw snapshotDamagedError(CLUSTER_KEY, `a cluster has no ${partitionCount} partitions`);
   }
   const documents: ClusterSeed["documents"][number][] = cluster.documents.map(readDocument);
   const partitions: FoundPartition[] = [];
@@ -181,7 +181,8 @@ function checkOrigin(
 function readDocument({ name, contents, sha256 }: ClusterDocumentsFile["documents"][number]) {
   const bytes = Buffer.from(contents, "base64");
   const found = createHash("sha256").update(bytes).digest("hex");
-  if (found !== sha256) throw damaged(CLUSTER_KEY, `the checksum of "${name}" is wrong`);
+  if (found !== sha256)
+    throw snapshotDamagedError(CLUSTER_KEY, `the checksum of "${name}" is wrong`);
   return { name, contents: new Uint8Array(bytes) };
 }
 
@@ -198,7 +199,7 @@ async function* readImage(
   } catch (error) {
     metrics.failedDownloads.add();
     if (!(error instanceof WireFormatError)) throw error;
-    throw damaged(`${partitionId}/${entry.path}`, error.message, error);
+    throw snapshotDamagedError(`${partitionId}/${entry.path}`, error.message, error);
   }
 }
 

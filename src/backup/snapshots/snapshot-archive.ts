@@ -4,7 +4,7 @@ import type { Random } from "#base/random";
 import { hasCode, ServerError } from "#core/errors/index";
 import { isListingRefused, type ObjectStore } from "#platform/object-store/object-store";
 import { writeImage } from "./image-parts.ts";
-import { findLatestForExport, readIfWhole, type StoredLatest } from "./read-snapshots.ts";
+import { findLatestForExport, readMetadataIfIntact, type StoredLatest } from "./read-snapshots.ts";
 import {
   encodeFile,
   IMAGE_FORMAT,
@@ -221,7 +221,7 @@ export class SnapshotArchive {
     for (const { path } of before?.retained_snapshots ?? []) {
       const folder = `${before?.partition_id}/${path}`;
       const metadataKey = `${folder}/metadata.json`;
-      const metadata = kept.has(path) ? undefined : await readIfWhole(store, metadataKey);
+      const metadata = kept.has(path) ? undefined : await readMetadataIfIntact(store, metadataKey);
       if (metadata === undefined) continue;
       if (BigInt(metadata.cluster_fingerprint) !== identity.clusterFingerprint) continue;
       await this.#remove([
@@ -279,7 +279,7 @@ export class SnapshotArchive {
   ): Promise<boolean> {
     const { store, identity, isStillOwn } = this.#options;
     const metadataKey = keys.find(isMetadata);
-    const metadata = metadataKey && (await readIfWhole(store, metadataKey));
+    const metadata = metadataKey && (await readMetadataIfIntact(store, metadataKey));
     // A folder without metadata is an interrupted export of the cluster that owns the store.
     if (!metadata) return index <= latest.min_applied_lsn && ((await isStillOwn?.()) ?? true);
     if (isNewer(positionOf(metadata), positionOf(latest))) return false;
@@ -309,7 +309,7 @@ export class SnapshotArchive {
 async function withTerm(store: ObjectStore, latest: LatestSnapshot): Promise<LatestSnapshot> {
   if (latest.term !== undefined) return latest;
   const key = `${latest.partition_id}/${latest.path}/metadata.json`;
-  const term = (await readIfWhole(store, key))?.term;
+  const term = (await readMetadataIfIntact(store, key))?.term;
   const [newest, ...others] = latest.retained_snapshots;
   return {
     ...latest,

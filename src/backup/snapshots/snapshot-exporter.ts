@@ -6,7 +6,7 @@ import type { Random } from "#base/random";
 import { historyOf, type SnapshotSource } from "#cluster";
 import { hasCode } from "#core/errors/index";
 import { notLeader } from "#runtime/partition/inspection/leader-question";
-import type { Archive } from "./cluster-archive.ts";
+import type { ExportArchive } from "./cluster-archive.ts";
 import type { SnapshotMetrics } from "./export-metrics.ts";
 import type { LatestSnapshot } from "./snapshot-format.ts";
 import { positionOf } from "./snapshot-order.ts";
@@ -31,7 +31,7 @@ export interface ExportTriggers {
 }
 
 export interface SnapshotExporterOptions {
-  readonly archive: Archive;
+  readonly archive: ExportArchive;
   readonly triggers: ExportTriggers;
   readonly concurrencyMax: number;
   partitions(): readonly ExportedPartition[];
@@ -47,7 +47,7 @@ export interface SnapshotExporterOptions {
 }
 
 /** A partition that this node leads, and whose export has failed or is late. */
-export interface ExportTrouble {
+export interface ExportProblem {
   readonly partitionId: number;
   /** The reason why the last attempt failed, or `undefined` if it did not. */
   readonly failure: string | undefined;
@@ -148,7 +148,7 @@ export class SnapshotExporter {
   }
 
   /** Partitions that this node leads whose exports fail, or are late. */
-  troubles(): readonly ExportTrouble[] {
+  problems(): readonly ExportProblem[] {
     const { clock, partitions, triggers, isPaused } = this.#options;
     const nowMs = clock.nowMs();
     const lateMs = (triggers.intervalMs ?? Number.POSITIVE_INFINITY) * LATE_INTERVALS;
@@ -201,10 +201,10 @@ export class SnapshotExporter {
       // Failures are logged and counted where they happen.
       if (next !== undefined) this.export(next.partitionId).catch(() => undefined);
     }
-    const isKeeper = partitions().some(
+    const leadsFirstPartition = partitions().some(
       ({ partitionId, isLeader }) => partitionId === 0 && isLeader,
     );
-    if (isKeeper && this.#round >= this.#documentsRetryRound) this.#saveDocuments();
+    if (leadsFirstPartition && this.#round >= this.#documentsRetryRound) this.#saveDocuments();
   }
 
   #isDue(partition: ExportedPartition, state: PartitionState, nowMs: number): boolean {

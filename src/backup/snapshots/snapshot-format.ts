@@ -160,21 +160,29 @@ function decodeFile<T>(schema: z.ZodType<T>, bytes: Uint8Array, objectKey: strin
   try {
     value = JSON.parse(new TextDecoder().decode(bytes));
   } catch (error) {
-    throw damaged(objectKey, "it is no JSON", error);
+    throw snapshotDamagedError(objectKey, "it is no JSON", error);
   }
   const version = (value as { readonly version?: unknown } | null)?.version;
   if (typeof version === "number" && version > FORMAT_VERSION) {
     const reason = `its format is ${version}, and this build reads ${FORMAT_VERSION}`;
-    throw tooNew(objectKey, reason);
+    throw snapshotTooNewError(objectKey, reason);
   }
   const parsed = schema.safeParse(value);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
-  throw damaged(objectKey, `"${issue?.path.join(".")}": ${issue?.message}`, parsed.error);
+  throw snapshotDamagedError(
+    objectKey,
+    `"${issue?.path.join(".")}": ${issue?.message}`,
+    parsed.error,
+  );
 }
 
 /** Returns the error for a corrupt or missing object. */
-export function damaged(objectKey: string, reason: string, cause?: unknown): ServerError {
+export function snapshotDamagedError(
+  objectKey: string,
+  reason: string,
+  cause?: unknown,
+): ServerError {
   return new ServerError("SNAPSHOT_DAMAGED", `"${objectKey}" cannot be used: ${reason}`, {
     details: { key: objectKey },
     ...(cause === undefined ? {} : { cause }),
@@ -182,7 +190,7 @@ export function damaged(objectKey: string, reason: string, cause?: unknown): Ser
 }
 
 /** The error for an object that a later version has written. */
-export function tooNew(objectKey: string, reason: string): ServerError {
+export function snapshotTooNewError(objectKey: string, reason: string): ServerError {
   return new ServerError("SNAPSHOT_TOO_NEW", `"${objectKey}" cannot be used: ${reason}`, {
     details: { key: objectKey },
   });

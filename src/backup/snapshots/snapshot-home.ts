@@ -13,7 +13,7 @@ import {
   decodeClusterDocuments,
 } from "./snapshot-format.ts";
 
-export interface SnapshotHomeOptions {
+export interface ClusterSnapshotFolderOptions {
   readonly root: ObjectStore;
   readonly clusterFingerprint: bigint;
   readonly partitionCount: number;
@@ -25,7 +25,7 @@ export interface SnapshotHomeOptions {
 }
 
 /** A folder, and whether this cluster has claimed it. */
-interface Home {
+interface ResolvedFolder {
   readonly store: ObjectStore;
   readonly isClaimed: boolean;
   /** The object version of `cluster.json`, if it exists. */
@@ -55,15 +55,15 @@ const CLAIM_TRIES = 3;
  * anything else, and only if it does not exist, so that one of two racing clusters moves to a
  * subfolder.
  */
-export class SnapshotHome {
-  readonly #options: SnapshotHomeOptions;
+export class ClusterSnapshotFolder {
+  readonly #options: ClusterSnapshotFolderOptions;
   #known: { readonly store: ObjectStore; readonly untilMs: number } | undefined;
   #isProbed = false;
   /** The location of the folder that this cluster was last known to own. */
   #location: string | undefined;
   #claiming: Promise<ObjectStore> | undefined;
 
-  constructor(options: SnapshotHomeOptions) {
+  constructor(options: ClusterSnapshotFolderOptions) {
     this.#options = options;
   }
 
@@ -77,14 +77,14 @@ export class SnapshotHome {
 
   /** Returns the folder without writing to it. It may not be claimed by any cluster yet. */
   async find(): Promise<ObjectStore> {
-    return this.#trusted() ?? (await this.#look()).store;
+    return this.#trusted() ?? (await this.#resolve()).store;
   }
 
   /** The folder, if this cluster has one already. */
   async owned(): Promise<ObjectStore | undefined> {
     const trusted = this.#trusted();
     if (trusted !== undefined) return trusted;
-    const { store, isClaimed } = await this.#look();
+    const { store, isClaimed } = await this.#resolve();
     return isClaimed ? this.#trust(store) : undefined;
   }
 
@@ -134,7 +134,7 @@ export class SnapshotHome {
   async #claim(): Promise<ObjectStore> {
     await this.#probe();
     for (let tries = 1; ; tries++) {
-      const { store, isClaimed, version } = await this.#look();
+      const { store, isClaimed, version } = await this.#resolve();
       if (isClaimed) return this.#trust(store);
       const bytes = await this.#options.documents();
       try {
@@ -148,7 +148,7 @@ export class SnapshotHome {
     }
   }
 
-  async #look(): Promise<Home> {
+  async #resolve(): Promise<ResolvedFolder> {
     const { root, clusterFingerprint } = this.#options;
     const first = await ownerOf(root);
     const { version } = first;

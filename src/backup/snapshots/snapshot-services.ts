@@ -5,7 +5,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { NodeCalls } from "#cluster";
 import type { SnapshotList, SnapshotRow } from "#core/api-types/operators";
 import { ServerError } from "#core/errors/index";
-import type { Archive } from "./cluster-archive.ts";
+import type { ExportArchive } from "./cluster-archive.ts";
 import type { SnapshotExporter } from "./snapshot-exporter.ts";
 import type { LatestSnapshot, RetainedSnapshot } from "./snapshot-format.ts";
 
@@ -13,7 +13,7 @@ export interface SnapshotServicesOptions {
   readonly nodeId: number;
   readonly calls: NodeCalls;
   readonly exporter: SnapshotExporter;
-  readonly archive: Archive;
+  readonly archive: ExportArchive;
   readonly scheduler: Scheduler;
   partitionIds(): readonly number[];
   /** Nodes that hold a replica. */
@@ -41,7 +41,7 @@ const CONCURRENCY_MAX = 4;
 const ROUNDS_MAX = 20;
 const ROUND_PAUSE_MS = 250;
 /** The most polls while waiting for the leader to apply the requested index. */
-const APPLIED_LOOKS_MAX = 40;
+const APPLIED_POLLS_MAX = 40;
 
 /** Serves `snapshots.create` and `snapshots.list` on any node. Requests and responses are JSON. */
 export class SnapshotServices {
@@ -69,7 +69,9 @@ export class SnapshotServices {
     const { partitionIds, ...rest } = createRequestOf(request);
     const ids = this.#known(partitionIds);
     await this.#options.saveDocuments();
-    const outcomes = await inTurns(ids, (partitionId) => this.#ask({ ...rest, partitionId }));
+    const outcomes = await inTurns(ids, (partitionId) =>
+      this.#exportOnLeader({ ...rest, partitionId }),
+    );
     const rows = outcomes.flatMap((outcome) => (outcome.isDone ? [outcome.value] : []));
     const failed = outcomes.flatMap((outcome, i) =>
       outcome.isDone ? [] : [`partition ${ids[i]}: ${outcome.reason}`],
@@ -95,7 +97,7 @@ export class SnapshotServices {
   }
 
   /** Sends the export request to the partition's replicas in turn, until the leader serves it. */
-  async #ask(request: ExportRequest): Promise<SnapshotRow> {
+  async #exportOnLeader(request: ExportRequest): Promise<SnapshotRow> {
     const { calls, nodeId, nodesOf } = this.#options;
     const { partitionId } = request;
     let reason: unknown;
@@ -133,7 +135,7 @@ export class SnapshotServices {
   async #whenApplied(partitionId: number, index: number): Promise<void> {
     const { appliedIndex } = this.#options;
     for (let look = 0; appliedIndex(partitionId) < index; look++) {
-      if (look >= APPLIED_LOOKS_MAX) {
+      if (look >= APPLIED_POLLS_MAX) {
         const expected = `an index that partition ${partitionId} reaches`;
         throw new ServerError("INVALID_ARGUMENT", `Index ${index} is not applied yet`, {
           details: { field: "minIndex", expected },
@@ -143,10 +145,10 @@ export class SnapshotServices {
     }
   }
 
-  #known(asked: readonly number[] | undefined): readonly number[] {
+  #known(requested: readonly number[] | undefined): readonly number[] {
     const all = this.#options.partitionIds();
-    const stranger = asked?.find((id) => !all.includes(id));
-    if (stranger === undefined) return asked ?? all;
+    const stranger = requested?.find((id) => !all.includes(id));
+    if (stranger === undefined) return requested ?? all;
     throw new ServerError("NOT_FOUND", `The cluster has no partition ${stranger}`, {
       details: { path: `${stranger}` },
     });

@@ -10,7 +10,7 @@ import {
   chooseRestorePoint,
   KEY_DOCUMENT,
   type RestorePoint,
-  readNewest,
+  readNewestDocuments,
 } from "#backup/backups/index";
 import { decodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
@@ -155,7 +155,9 @@ export async function tryMasterKey(
   run: Run<SourceOptions>,
   { store }: RestorePoint,
 ): Promise<string | undefined> {
-  const keys = (await readNewest(store)).documents.find(({ name }) => name === KEY_DOCUMENT);
+  const keys = (await readNewestDocuments(store)).documents.find(
+    ({ name }) => name === KEY_DOCUMENT,
+  );
   if (keys === undefined) return undefined;
   const { decodeKeyBook, openMasterKeys } = await import("#security/encryption/index");
   const { encryption } = (await readConfiguration(run)).configuration;

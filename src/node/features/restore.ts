@@ -1,4 +1,4 @@
-import { registerRelease } from "#backup/restore/pause";
+import { registerResumeServices } from "#backup/restore/pause";
 import { registerRestoreReport } from "#backup/restore/report";
 import { noteOnRestore } from "#connectors/subscriptions/after-restore";
 import { describeRestoredRelease } from "#runtime/releases/after-restore";
@@ -8,7 +8,7 @@ import type { NodeSubscriptions } from "./subscriptions.ts";
 
 /** Lets operators resume a cluster that was restored in the paused state. */
 export function openPause({ cluster, registry }: NodeParts): Feature {
-  registerRelease(cluster, registry);
+  registerResumeServices(cluster, registry);
   return {};
 }
 

@@ -2,7 +2,7 @@
  * Restores of single moments into other worlds, each with its own copy of what the outside knows.
  */
 import { chooseRestorePoint, listBackups } from "#backup/backups/index";
-import type { RestoreWish } from "#backup/backups/restore-point";
+import type { RestoreSelector } from "#backup/backups/restore-point";
 import type { BackedUpBank } from "../nodes/backed-up-bank.ts";
 import type { SimRandom } from "../sim-random.ts";
 import { SimWorld } from "../sim-world.ts";
@@ -29,7 +29,7 @@ export interface Era {
 export async function drawMoment(
   { bank, location, fromMs, busyUntilMs }: Era,
   random: SimRandom,
-): Promise<RestoreWish> {
+): Promise<RestoreSelector> {
   const list = (await listBackups(bank.store)).find((each) => each.location === location);
   const [window, ...more] = list?.windows ?? [];
   if (window === undefined || more.length > 0) {
@@ -48,7 +48,12 @@ export async function drawMoment(
  *
  * @returns whether a handler had to run
  */
-export async function drill(era: Era, wish: RestoreWish, assurance: Assurance, random: SimRandom) {
+export async function drill(
+  era: Era,
+  wish: RestoreSelector,
+  assurance: Assurance,
+  random: SimRandom,
+) {
   const { store, encryption, isDestroyed, secrets } = assurance;
   const outside = era.outside.fork();
   outside.receiver.secrets = secrets;

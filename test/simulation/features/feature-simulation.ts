@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { chooseRestorePoint } from "#backup/backups/index";
-import type { RestoreWish } from "#backup/backups/restore-point";
+import type { RestoreSelector } from "#backup/backups/restore-point";
 import type { BackupStatus } from "#core/api-types/backups";
 import { MemoryStore } from "../../unit/backup/snapshots/memory-store.ts";
 import { BackedUpBank, type BankOptions } from "../nodes/backed-up-bank.ts";
@@ -316,7 +316,7 @@ export class FeatureSimulation {
     const earlier = await drawMoment(era, random);
     // With a folder that nobody has inherited, a restore has to say what it means.
     const isNewest = !this.#isShort && era.hasAllFolders && random.oneIn(3);
-    const wish: RestoreWish = isNewest ? {} : earlier;
+    const wish: RestoreSelector = isNewest ? {} : earlier;
     const { timeMs } = await chooseRestorePoint(era.bank.store, wish);
     const others = [1, 2, 3, 4, 5, 6].filter((count) => count !== era.partitionCount);
     const restorePartitions = this.#isShort || random.oneIn(3) ? random.pick(others) : undefined;

@@ -225,25 +225,25 @@ describe("what is wrong with snapshots is known", () => {
       throw unavailable();
     };
     await time.pass(70);
-    expect(exporter.troubles()).toMatchObject([{ partitionId: 0, failure: "Gone" }]);
+    expect(exporter.problems()).toMatchObject([{ partitionId: 0, failure: "Gone" }]);
 
     store.onPut = undefined;
     await time.pass(60);
-    expect(exporter.troubles()).toEqual([]);
+    expect(exporter.problems()).toEqual([]);
   });
 
   test("when one is late that only waits, and not when nothing has changed", async () => {
     const partitions = [new Partition(0), new Partition(1)];
     const exporter = exporterOf(partitions, { intervalMs: 60 * SECONDS }, 1);
     await time.pass(70);
-    expect(exporter.troubles()).toEqual([]);
+    expect(exporter.problems()).toEqual([]);
     const { promise: gate, resolve: release } = Promise.withResolvers<void>();
     store.onPut = () => gate;
     (partitions[1] as Partition).appliedIndex = 101;
 
     await time.pass(130);
 
-    expect(exporter.troubles()).toMatchObject([{ partitionId: 1, failure: undefined }]);
+    expect(exporter.problems()).toMatchObject([{ partitionId: 1, failure: undefined }]);
     store.onPut = undefined;
     release();
   });
@@ -255,11 +255,11 @@ describe("what is wrong with snapshots is known", () => {
       throw unavailable();
     };
     await time.pass(5);
-    expect(exporter.troubles()).toHaveLength(1);
+    expect(exporter.problems()).toHaveLength(1);
 
     partition.isLeader = false;
 
-    expect(exporter.troubles()).toEqual([]);
+    expect(exporter.problems()).toEqual([]);
   });
 });
 

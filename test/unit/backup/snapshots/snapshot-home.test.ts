@@ -2,7 +2,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { SnapshotArchive } from "#backup/snapshots/snapshot-archive";
 import { type ClusterDocumentsFile, encodeFile } from "#backup/snapshots/snapshot-format";
-import { SnapshotHome } from "#backup/snapshots/snapshot-home";
+import { ClusterSnapshotFolder } from "#backup/snapshots/snapshot-home";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { silentLogger } from "../../../integration/cluster/log-store/log-harness.ts";
 import { MemoryStore } from "./memory-store.ts";
@@ -33,8 +33,8 @@ function fileOf(fingerprint: bigint): Uint8Array {
   });
 }
 
-function homeOf(clusterFingerprint: bigint, root: ObjectStore = store): SnapshotHome {
-  return new SnapshotHome({
+function homeOf(clusterFingerprint: bigint, root: ObjectStore = store): ClusterSnapshotFolder {
+  return new ClusterSnapshotFolder({
     root,
     clusterFingerprint,
     partitionCount: 2,

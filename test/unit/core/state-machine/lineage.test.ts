@@ -1,6 +1,6 @@
 // The ids of events: the same in a restored partition that does the same again, and otherwise new.
 import { describe, expect, test } from "vitest";
-import { mergeFacts } from "#backup/resize/merge-facts";
+import { mergePartitionMetadata } from "#backup/resize/merge-facts";
 import {
   type AttemptEvent,
   eventTargetOf,
@@ -335,7 +335,7 @@ test("merged partitions keep lineages on, and know the latest purge", () => {
     { ...INITIAL_METADATA, rules: RULES, purgedUpToMs: 5 },
   ];
 
-  const { rules, purgedUpToMs } = mergeFacts(sources, INITIAL_METADATA);
+  const { rules, purgedUpToMs } = mergePartitionMetadata(sources, INITIAL_METADATA);
 
   expect([rules.at(-1), purgedUpToMs]).toEqual([LINEAGES, 9]);
 });
