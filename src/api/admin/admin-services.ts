@@ -19,9 +19,9 @@ import type { RuleRegistry, SchemaRegistry, ServiceRevision } from "#runtime/sch
 import type { Audit } from "#security/audit/no-audit";
 import type { Identity } from "#security/auth/identity";
 import type { ClientView } from "#security/permissions/view";
-import type { Board } from "./board/board.ts";
+import type { OperatorBoard } from "./board/board.ts";
 import type { OperationDirectory } from "./bulk/operation-directory.ts";
-import type { Discover, Post } from "./discovery.ts";
+import type { Discover, PostToDeployment } from "./discovery.ts";
 import type { AccessServices } from "./routes/access.ts";
 import type { CertificateServices } from "./routes/certificates.ts";
 import type { ChangeFeedServices } from "./routes/change-feed.ts";
@@ -37,8 +37,8 @@ import type { SigningServices } from "./routes/signed-tokens.ts";
 import type { SubscriptionServices } from "./routes/subscriptions.ts";
 import type { StreamViewServices } from "./routes/view-streams.ts";
 import type { CauseTrends } from "./views/cause-trends.ts";
-import type { StreamPlaces } from "./views/event-stream.ts";
-import type { LiveAnswers } from "./views/live-answers.ts";
+import type { EventStreamLimiter } from "./views/event-stream.ts";
+import type { LiveResponses } from "./views/live-answers.ts";
 import type { OutlookService } from "./views/outlook-service.ts";
 
 /** The response of `GET /version`, apart from the API versions. */
@@ -70,7 +70,7 @@ export interface QueryReply {
 }
 
 /** The client of a query. Routes provide the signal, and `servicesFor` adds the other fields. */
-export interface Asker {
+export interface QueryClient {
   /** Identifies the client, so that query slots are shared evenly between clients. */
   readonly client?: string;
   /** Restricts the data that the result may show. Without it, the result may show everything. */
@@ -87,17 +87,17 @@ export interface QueryRunner {
    * @param format `json`, or `arrow`: an Arrow IPC stream
    * @throws an error with `status` and `message` when the statement is refused
    */
-  query(sql: string, format: "json" | "arrow", asker: Asker): Promise<QueryReply>;
+  query(sql: string, format: "json" | "arrow", client: QueryClient): Promise<QueryReply>;
   /**
    * Runs a predefined query across all invocations for the console or the CLI. The result is JSON,
    * as defined in `lists.ts`.
    */
-  ask(question: IndexQuery, asker?: Asker): Promise<Uint8Array>;
+  ask(query: IndexQuery, client?: QueryClient): Promise<Uint8Array>;
   /**
    * Runs a predefined query like `ask`, but returns `undefined` unless the result is available
    * within the timeout. Never starts building the SQL index.
    */
-  glance(question: IndexQuery, patienceMs: number): Promise<Uint8Array | undefined>;
+  glance(query: IndexQuery, timeoutMs: number): Promise<Uint8Array | undefined>;
   /** Loads the query engine ahead of an expected query. Never starts building the SQL index. */
   prepare(): void;
 }
@@ -114,9 +114,9 @@ export type SendCall = (
 /**
  * Calls a service on the node port of this node or another node, and resolves with the response.
  */
-export type AskService = (
+export type CallNodeService = (
   service: ServiceName,
-  question: Uint8Array,
+  payload: Uint8Array,
   options: NodeCallOptions & { readonly node?: number | undefined },
 ) => Promise<Uint8Array>;
 
@@ -124,7 +124,7 @@ export type AskService = (
  * The services that the node provides to the admin API: the common services, plus those of each
  * feature.
  */
-export type AllServices = AdminServices &
+export type AllAdminServices = AdminServices &
   AccessServices &
   CertificateServices &
   ChangeFeedServices &
@@ -147,7 +147,7 @@ export type AllServices = AdminServices &
 export interface AdminServices {
   readonly registry: SchemaRegistry;
   readonly rules: RuleRegistry;
-  readonly board: Board;
+  readonly board: OperatorBoard;
   /** Returns the storage format that the cluster has enabled. */
   readonly format: () => number;
   readonly copies: DocumentCopies;
@@ -160,8 +160,8 @@ export interface AdminServices {
   readonly changes: Pick<ClusterChanges, "subscribe">;
   /** Caches for data that was read from invocations and objects. */
   readonly caches: ContentCaches;
-  readonly streams: StreamPlaces;
-  readonly live: Pick<LiveAnswers, "answer" | "next">;
+  readonly streams: EventStreamLimiter;
+  readonly live: Pick<LiveResponses, "answer" | "next">;
   readonly trends: CauseTrends;
   readonly outlook: Pick<OutlookService, "answer">;
   readonly schedules: PartitionScanner["schedules"];
@@ -171,7 +171,7 @@ export interface AdminServices {
   /** The timeout of one query, list or search. */
   readonly queryTimeoutMs: number;
   readonly discover: Discover;
-  readonly post: Post;
+  readonly post: PostToDeployment;
   readonly pause: (durationMs: number) => Promise<void>;
   /** To be called after every change of deployments. */
   readonly noteDeploymentChange: () => void;
@@ -185,7 +185,7 @@ export interface AdminServices {
   readonly adminOpenApi: () => unknown;
   readonly versionInfo: VersionInfo;
   readonly clusterHealth: () => ClusterHealth;
-  readonly askService: AskService;
+  readonly askService: CallNodeService;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

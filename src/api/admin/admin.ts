@@ -6,35 +6,41 @@ import { Authorizer, type RateOptions } from "#security/auth/authorizer";
 import { knownTokens } from "#security/auth/known-tokens";
 import { LOCAL_SOCKET } from "#security/auth/local-socket";
 import { AdminError } from "./admin-error.ts";
-import type { AllServices } from "./admin-services.ts";
-import { Board } from "./board/board.ts";
+import type { AllAdminServices } from "./admin-services.ts";
+import { OperatorBoard } from "./board/board.ts";
 import type { SharedListOptions } from "./board/shared-list.ts";
 import {
-  type BodyHold,
-  BodyRoom,
+  BodyBudget,
+  type BodyReservation,
   CHANGES_HELD_BYTES_MAX,
   READS_HELD_BYTES_MAX,
 } from "./body-size.ts";
-import { OperationDirectory, type Peers } from "./bulk/operation-directory.ts";
+import { OperationDirectory, type OperationPeers } from "./bulk/operation-directory.ts";
 import { toAdminError } from "./error-mapping.ts";
-import { emptyAnswer, errorAnswer, jsonAnswer, sendAnswer, sendStream } from "./exchange.ts";
-import { isOfForeignPage } from "./foreign-pages.ts";
+import {
+  emptyResponse,
+  errorResponse,
+  jsonResponse,
+  sendResponse,
+  sendStream,
+} from "./exchange.ts";
+import { isCrossSiteChange } from "./foreign-pages.ts";
 import { adminOpenApi } from "./openapi-document.ts";
 import { readRequest } from "./read-request.ts";
-import { answerRecorded, requestIdOf } from "./record-request.ts";
+import { handleWithAudit, requestIdOf } from "./record-request.ts";
 import { type CallInventory, RemovedDeployments } from "./removed-deployments.ts";
 import type { RouteReply, RouteRequest } from "./route.ts";
 import { type RouteMatch, Router } from "./router.ts";
 import { ALL_ROUTES } from "./routes/all-routes.ts";
 import { health } from "./routes/server.ts";
 import { CauseTrends } from "./views/cause-trends.ts";
-import { StreamPlaces } from "./views/event-stream.ts";
-import { LiveAnswers } from "./views/live-answers.ts";
+import { EventStreamLimiter } from "./views/event-stream.ts";
+import { LiveResponses } from "./views/live-answers.ts";
 import { OutlookService } from "./views/outlook-service.ts";
 import { WebUi } from "./web-ui/web-ui.ts";
 
 export type AdminOptions = Omit<
-  AllServices,
+  AllAdminServices,
   | "adminOpenApi"
   | "board"
   | "live"
@@ -47,7 +53,7 @@ export type AdminOptions = Omit<
 > &
   Pick<SharedListOptions, "documents"> & {
     /** Waits before discovery retries a deployment that is not reachable yet. */
-    readonly pause?: AllServices["pause"];
+    readonly pause?: AllAdminServices["pause"];
     /**
      * Finds the deployments that calls still need. Without it, removed deployments are kept
      * forever.
@@ -58,7 +64,7 @@ export type AdminOptions = Omit<
     /** Enforces the rate limits of tokens. Without it, the admin API does not limit rates. */
     readonly rates?: RateOptions | undefined;
     /** Reaches the admin APIs of the other nodes. Without it, the node acts as a single node. */
-    readonly peers?: Peers;
+    readonly peers?: OperationPeers;
     /** The folder of the built console. Without it, no console is served. */
     readonly webUiFolder?: string | undefined;
   };
@@ -66,8 +72,8 @@ export type AdminOptions = Omit<
 export interface Admin {
   /** Handles an admin request from any HTTP version or listener. */
   readonly handle: HttpHandler;
-  /** Handles a request that the admin API of another node has sent through `Peers`. */
-  answerPeer(question: Uint8Array): Uint8Array;
+  /** Handles a request that the admin API of another node has sent through `OperationPeers`. */
+  answerPeer(request: Uint8Array): Uint8Array;
   /**
    * Returns the numbers of requests, body bytes and streams currently held for clients. All are 0
    * when idle.
@@ -77,7 +83,7 @@ export interface Admin {
   close(): void;
 }
 
-const ALONE: Peers = {
+const ALONE: OperationPeers = {
   nodeId: 1,
   nodeIds: () => [1],
   ask: () => Promise.reject(new Error("There is no other node")),
@@ -88,8 +94,8 @@ export function createAdmin(options: AdminOptions): Admin {
   const { registry, callInventory, logger } = options;
   const removed = callInventory && new RemovedDeployments(registry, callInventory, logger);
   const operations = new OperationDirectory(options.peers ?? ALONE);
-  const live = new LiveAnswers(options.changes);
-  const board = new Board({ ...options, onChange: () => live.noteChange() });
+  const live = new LiveResponses(options.changes);
+  const board = new OperatorBoard({ ...options, onChange: () => live.noteChange() });
   const outlook = new OutlookService(registry.view());
   const unfollow = registry.onChange((snapshot) => {
     outlook.noteRegistry(snapshot, options.clock.nowMs());
@@ -97,11 +103,11 @@ export function createAdmin(options: AdminOptions): Admin {
     live.noteChange();
   });
   options.caches.onDrop(() => live.forget());
-  const services: AllServices = {
+  const services: AllAdminServices = {
     ...options,
     board,
     operations,
-    streams: new StreamPlaces(),
+    streams: new EventStreamLimiter(),
     live,
     outlook,
     trends: new CauseTrends(),
@@ -113,7 +119,7 @@ export function createAdmin(options: AdminOptions): Admin {
   const server = new AdminServer(services, webUi, options);
   return {
     handle: (...exchange) => server.accept(...exchange),
-    answerPeer: (question) => operations.answer(question),
+    answerPeer: (request) => operations.answer(request),
     held: () => ({
       adminRequests: server.requestCount,
       adminBodyBytes: server.bodyBytes,
@@ -132,9 +138,9 @@ export function createAdmin(options: AdminOptions): Admin {
 const GONE = new DOMException("The client has left", "AbortError");
 
 /** The client's connection, and the signal that aborts when it disconnects. */
-type Client = Pick<Asked, "connection" | "signal">;
-type Asked = RouteRequest<unknown, unknown>;
-type Unread = { readonly search: string; readonly hold: BodyHold };
+type Client = Pick<ParsedRequest, "connection" | "signal">;
+type ParsedRequest = RouteRequest<unknown, unknown>;
+type Unread = { readonly search: string; readonly hold: BodyReservation };
 
 /**
  * True if the operation may change the registry. Its response then waits until the other nodes have
@@ -146,17 +152,17 @@ function mayChangeRegistry({ access, subject }: Operation): boolean {
 
 /** Takes requests through routing, validation, handler and error mapping. */
 class AdminServer {
-  readonly #services: AllServices;
+  readonly #services: AllAdminServices;
   readonly #router = new Router(ALL_ROUTES);
   readonly #webUi: WebUi;
   readonly #authorizer: Authorizer;
   readonly #requestsMax: number;
-  readonly #roomOfReads = new BodyRoom(READS_HELD_BYTES_MAX);
-  readonly #roomOfChanges = new BodyRoom(CHANGES_HELD_BYTES_MAX);
+  readonly #readBodyBudget = new BodyBudget(READS_HELD_BYTES_MAX);
+  readonly #changeBodyBudget = new BodyBudget(CHANGES_HELD_BYTES_MAX);
   #requestCount = 0;
 
   constructor(
-    services: AllServices,
+    services: AllAdminServices,
     webUi: WebUi,
     { concurrentRequestsMax = Infinity, rates }: AdminOptions,
   ) {
@@ -181,7 +187,7 @@ class AdminServer {
 
   /** The bytes held for the large bodies of requests in progress. */
   get bodyBytes(): number {
-    return this.#roomOfReads.heldBytes + this.#roomOfChanges.heldBytes;
+    return this.#readBodyBudget.heldBytes + this.#changeBodyBudget.heldBytes;
   }
 
   /** Serves a request; never throws. */
@@ -210,7 +216,7 @@ class AdminServer {
     if (this.#requestCount > this.#requestsMax && !isProbe) {
       throw new AdminError("TOO_MANY_REQUESTS", "Too many requests", { form: "empty" });
     }
-    if (isOfForeignPage(request)) {
+    if (isCrossSiteChange(request)) {
       this.#noteForeignPage(request, match, connection);
       throw new AdminError("FOREIGN_PAGE", "A page of another site may not change anything here");
     }
@@ -237,9 +243,11 @@ class AdminServer {
       requestId: this.#nameRequest(request, response),
     };
     const identity = await this.#authorizer.admit(operation, credentials);
-    const hold = (operation.access === "change" ? this.#roomOfChanges : this.#roomOfReads).hold();
+    const hold = (
+      operation.access === "change" ? this.#changeBodyBudget : this.#readBodyBudget
+    ).hold();
     const reply = await this.#read(request, match, { search, hold, identity, ...client })
-      .then((asked) => answerRecorded(this.#services, { route, identity, credentials }, asked))
+      .then((parsed) => handleWithAudit(this.#services, { route, identity, credentials }, parsed))
       .finally(hold.release);
     if (mayChangeRegistry(operation)) await this.#services.spreadRegistry?.();
     const { stream } = reply;
@@ -277,8 +285,8 @@ class AdminServer {
   async #read(
     request: HttpRequest,
     { route, params, apiVersion }: Extract<RouteMatch, { readonly kind: "route" }>,
-    { search, hold, ...client }: Unread & Client & Pick<Asked, "identity">,
-  ): Promise<Asked> {
+    { search, hold, ...client }: Unread & Client & Pick<ParsedRequest, "identity">,
+  ): Promise<ParsedRequest> {
     const { query, body } = await readRequest(request, route, { search, hold });
     const { headers: credentials } = request;
     const { accept, "user-agent": userAgent, "if-none-match": ifNoneMatch } = credentials;
@@ -298,7 +306,7 @@ class AdminServer {
       response.destroy();
       return;
     }
-    await sendAnswer(request, response, errorAnswer(refusal));
+    await sendResponse(request, response, errorResponse(refusal));
   }
 }
 
@@ -312,8 +320,8 @@ async function sendReply(
   if (stream !== undefined) {
     return sendStream(request, response, { status, headers, stream, client });
   }
-  if (bytes !== undefined) return sendAnswer(request, response, { status, headers, body: bytes });
+  if (bytes !== undefined) return sendResponse(request, response, { status, headers, body: bytes });
   const answer =
-    json === undefined ? emptyAnswer(status, headers) : jsonAnswer(status, json, headers);
-  return sendAnswer(request, response, answer);
+    json === undefined ? emptyResponse(status, headers) : jsonResponse(status, json, headers);
+  return sendResponse(request, response, answer);
 }

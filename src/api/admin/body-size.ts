@@ -40,13 +40,13 @@ export function tooLarge(most: string): AdminError {
   return new AdminError("PAYLOAD_TOO_LARGE", text, { form: "text", headers: CLOSE });
 }
 
-export function busy(): AdminError {
+export function nodeBusyError(): AdminError {
   const text = "This node is busy with other large requests. Try again";
   return new AdminError("TOO_MANY_REQUESTS", text, { headers: { ...CLOSE, "retry-after": "1" } });
 }
 
 /** One request's reservation in the budget for bodies. */
-export interface BodyHold {
+export interface BodyReservation {
   /**
    * Raises the reservation to `byteCount` bytes in total.
    *
@@ -57,7 +57,7 @@ export interface BodyHold {
 }
 
 /** Limits the total body bytes held for requests that have no response yet. */
-export class BodyRoom {
+export class BodyBudget {
   readonly #budget: ByteBudget;
 
   constructor(bytesMax: number) {
@@ -68,13 +68,13 @@ export class BodyRoom {
     return this.#budget.heldBytes;
   }
 
-  hold(): BodyHold {
+  hold(): BodyReservation {
     let held = 0;
     return {
       growTo: (byteCount) => {
         // Small bodies are not counted, since a request's headers may be just as large.
         if (byteCount <= REQUEST_BYTES_MAX) return;
-        if (!this.#budget.take(byteCount - held)) throw busy();
+        if (!this.#budget.take(byteCount - held)) throw nodeBusyError();
         held = byteCount;
       },
       release: () => {

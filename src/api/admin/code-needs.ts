@@ -21,10 +21,10 @@ import type { SchemaSnapshot } from "#runtime/schema/index";
 import { canaryDeploymentsOf } from "#runtime/schema/latest-services";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices } from "./admin-services.ts";
-import { askThrough } from "./ask-rows.ts";
+import { rowQueryOf } from "./ask-rows.ts";
 import type { RouteRequest } from "./route.ts";
 
-export type Asker = Pick<RouteRequest<unknown, unknown>, "identity" | "signal">;
+export type RequestCaller = Pick<RouteRequest<unknown, unknown>, "identity" | "signal">;
 
 /** A need for a handler's code, before it is resolved to a deployment. */
 interface Demand extends Pick<CodeNeed, "kind" | "service" | "handler" | "count" | "example"> {
@@ -52,20 +52,20 @@ export function deploymentOfCall(
  *
  * @param ids if given, only these calls count, and no schedules or subscriptions
  */
-export async function findNeeds(
+export async function findCodeNeeds(
   services: AdminServices,
-  asker: Asker,
+  caller: RequestCaller,
   ids?: readonly InvocationId[],
 ): Promise<NeedsReport> {
   // Read schedules and subscriptions first, so that a call that they make in the meantime is
   // counted too.
-  const sources = ids === undefined ? await findSources(services, asker) : [];
-  const demands = [...(await findCalls(services, asker, ids)), ...sources];
+  const sources = ids === undefined ? await findSources(services, caller) : [];
+  const demands = [...(await findCalls(services, caller, ids)), ...sources];
   const schema = services.registry.view();
-  const placed = demands
+  const resolved = demands
     .filter(({ service }) => !isEventService(service))
-    .map((demand) => place(schema, demand));
-  const same = Map.groupBy(placed, ({ count, example, ...rest }) => JSON.stringify(rest));
+    .map((demand) => resolveNeed(schema, demand));
+  const same = Map.groupBy(resolved, ({ count, example, ...rest }) => JSON.stringify(rest));
   const needs = [...same.values()].map((all) => ({ ...(all[0] as CodeNeed), count: sumOf(all) }));
   const latest = schema.latestRevisions().map(({ deployment }) => deployment);
   const active = new Set([...latest, ...canaryDeploymentsOf(schema.document)].map(({ id }) => id));
@@ -79,10 +79,10 @@ export async function findNeeds(
 /** @throws AdminError `DEPLOYMENT_IN_USE` unless each of the deployments is drained or unknown */
 export async function requireDrained(
   services: AdminServices,
-  asker: Asker,
+  caller: RequestCaller,
   ids: readonly string[],
 ): Promise<void> {
-  const { deployments } = await findNeeds(services, asker);
+  const { deployments } = await findCodeNeeds(services, caller);
   const reasons = deployments
     .filter(({ id, state }) => state !== "Drained" && ids.includes(id))
     .map(({ id, state, needed_by: needs }) =>
@@ -94,14 +94,14 @@ export async function requireDrained(
 
 async function findCalls(
   { introspection }: AdminServices,
-  { signal }: Asker,
+  { signal }: RequestCaller,
   ids: readonly InvocationId[] | undefined,
 ): Promise<readonly Demand[]> {
   if (introspection === undefined) {
     throw new AdminError("QUERY_UNAVAILABLE", "Counting calls needs a node that answers SQL");
   }
   const named = ids === undefined ? "" : `AND id IN ('${ids.join("', '")}')`;
-  const ask = askThrough(introspection, signal);
+  const ask = rowQueryOf(introspection, signal);
   return ask<Demand>(
     "SELECT kind, service, handler, type, pinned, count(*) AS count, min(id) AS example FROM (" +
       "SELECT id, target_service_name AS service, target_handler_name AS handler, " +
@@ -116,7 +116,7 @@ async function findCalls(
 /** Finds the schedules and subscriptions that will make calls, including paused ones. */
 async function findSources(
   { schedules, subscriptions }: AdminServices,
-  { identity }: Asker,
+  { identity }: RequestCaller,
 ): Promise<readonly Demand[]> {
   const found = new Map<string, Demand>();
   const add = (demand: Omit<Demand, "count">): void => {
@@ -140,12 +140,12 @@ async function findSources(
   return [...found.values()];
 }
 
-function place(schema: SchemaSnapshot, demand: Demand): CodeNeed {
+function resolveNeed(schema: SchemaSnapshot, demand: Demand): CodeNeed {
   const { kind, service, handler, type, count, example } = demand;
   const stored = schema.storedDeployment(deploymentOfCall(schema, demand) ?? "");
   const registeredType = stored?.services.find(({ name }) => name === service)?.type;
-  const facts = { service_type: type ?? registeredType ?? null, deployment: stored?.id ?? null };
-  return { kind, service, handler, ...facts, count: Number(count), example };
+  const target = { service_type: type ?? registeredType ?? null, deployment: stored?.id ?? null };
+  return { kind, service, handler, ...target, count: Number(count), example };
 }
 
 function stateOf(id: string, isActive: boolean, needs: readonly CodeNeed[]): DeploymentState {

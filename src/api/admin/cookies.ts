@@ -20,31 +20,31 @@ interface CookieOptions {
 }
 
 /** Returns the cookies that store a signed-in user's secret and name. */
-export function keepSignedIn(secret: string, name: string, options: CookieOptions): string[] {
+export function signedInCookies(secret: string, name: string, options: CookieOptions): string[] {
   return [
     print(TOKEN_COOKIE, secret, "HttpOnly; SameSite=Strict", options),
     print(NAME_COOKIE, encodeURIComponent(name), "SameSite=Strict", options),
   ];
 }
 
-export function forgetSignedIn(): string[] {
-  return keepSignedIn("", "", { seconds: 0 });
+export function signedOutCookies(): string[] {
+  return signedInCookies("", "", { seconds: 0 });
 }
 
 /**
  * Returns the cookie of a sign-in in progress. It is `SameSite=Lax`, so that the browser sends it
  * when the identity provider redirects back.
  */
-export function keepAttempt(attempt: string, isEncrypted: boolean): string {
+export function signInAttemptCookie(attempt: string, isEncrypted: boolean): string {
   const options = { seconds: ATTEMPT_SECONDS, isEncrypted };
   return print(ATTEMPT_COOKIE, attempt, "HttpOnly; SameSite=Lax", options);
 }
 
-export function attemptIn(cookies: string | undefined): string | undefined {
+export function readSignInAttempt(cookies: string | undefined): string | undefined {
   return new RegExp(`(?:^|; *)${ATTEMPT_COOKIE}=([\\w-]+)`).exec(cookies ?? "")?.[1];
 }
 
-export function tellProblem(text: string): string {
+export function signInProblemCookie(text: string): string {
   const bytes = Buffer.from(text).subarray(0, PROBLEM_BYTES_MAX);
   // Streaming mode drops a character that the truncation has cut in half.
   const value = encodeURIComponent(new TextDecoder().decode(bytes, { stream: true }));

@@ -1,7 +1,7 @@
 import { impliedRules, type SchemaSnapshot, type StoredService } from "#runtime/schema/index";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 import type { AdminServices } from "./admin-services.ts";
-import { type RuleServices, requireFollowed } from "./routes/rules.ts";
+import { type RuleServices, requireRulesApplied } from "./routes/rules.ts";
 
 /**
  * Waits until the partitions apply these services' `stet.concurrency`, `stet.rate`,
@@ -11,7 +11,7 @@ import { type RuleServices, requireFollowed } from "./routes/rules.ts";
  *   stopped too.
  * @throws ServerError `PARTITION_UNAVAILABLE`
  */
-export async function followDeclaredLimits(
+export async function awaitDeclaredLimits(
   { awaitLimits }: Pick<RuleServices, "awaitLimits">,
   declaring: readonly StoredService[],
   before: SchemaSnapshot,
@@ -26,7 +26,7 @@ export async function followDeclaredLimits(
     // expiry.
     return expiresAfterMs || fields.length > 0 || service.options.expires_after !== undefined;
   });
-  if (tendsObjects || impliedRules(declaring).length > 0) await requireFollowed(awaitLimits);
+  if (tendsObjects || impliedRules(declaring).length > 0) await requireRulesApplied(awaitLimits);
 }
 
 /**
@@ -35,7 +35,7 @@ export async function followDeclaredLimits(
  *
  * @throws ServerError `PARTITION_UNAVAILABLE`
  */
-export async function followExpiry(
+export async function awaitExpiryChange(
   { awaitLimits, registry }: Pick<AdminServices, "awaitLimits" | "registry">,
   before: SchemaSnapshot,
 ): Promise<void> {
@@ -43,5 +43,5 @@ export async function followExpiry(
     const now = registry.view().latestRevision(service.name)?.service;
     return now !== service && objectSettingsOf(service).expiresAfterMs !== undefined;
   });
-  if (hasChanged) await requireFollowed(awaitLimits);
+  if (hasChanged) await requireRulesApplied(awaitLimits);
 }

@@ -3,7 +3,7 @@ import { AdminError, restateCodeOf } from "./admin-error.ts";
 import type { DiscoverRequest, DiscoverResponse } from "./discovery.ts";
 
 /** Classifies a failed discovery request. The kind determines how long discovery keeps retrying. */
-export type FailureKind =
+export type DiscoveryFailureKind =
   /** The host refused the connection, so no process listens on the port. */
   | "refused"
   /** The host is unreachable or its name does not resolve, which may be temporary. */
@@ -52,7 +52,7 @@ const STATUS_NAMES: ReadonlyMap<number, string> = new Map([
 
 /** A discovery request that did not lead to a manifest. */
 export interface DiscoveryFailure {
-  readonly kind: FailureKind;
+  readonly kind: DiscoveryFailureKind;
   readonly error: AdminError;
 }
 
@@ -83,18 +83,18 @@ export function transportFailure(
   const reason = isHttp1Peer
     ? "server possibly supports only HTTP1.1, consider discovery with --use-http1.1."
     : (tlsProblem ?? `${describe(cause)}${hintFor(cause, uri)}`);
-  const message = whenCalling(uri, reason);
+  const message = withDeploymentUri(uri, reason);
   const kind = tlsProblem === undefined ? kindOf(transportCode, cause) : "final";
   return { kind, error: discoveryError(code, message, cause) };
 }
 
 /** Prefixes a reason with the deployment's URI, unless the transport has already done so. */
-export function whenCalling(uri: string, reason: string): string {
+export function withDeploymentUri(uri: string, reason: string): string {
   const start = `error when calling '${uri}': `;
   return reason.startsWith(start) ? reason : start + reason;
 }
 
-function kindOf(transportCode: string, error: unknown): FailureKind {
+function kindOf(transportCode: string, error: unknown): DiscoveryFailureKind {
   if (error instanceof Error && codeOf(error.cause) === "ECONNREFUSED") return "refused";
   if (ABSENT_FAILURES.has(transportCode)) return "absent";
   return FINAL_FAILURES.has(transportCode) ? "final" : "failing";
@@ -136,11 +136,11 @@ function hintFor(error: unknown, uri: string): string {
   if (isOpen && uri.startsWith("http:")) {
     return ". Something listens there that does not answer; if it speaks TLS, use https://";
   }
-  const place = LOOPBACK.test(uri)
+  const containerHint = LOOPBACK.test(uri)
     ? ". If this server runs in a container, that address is the container itself: use the name " +
       "under which it reaches the deployment, such as host.docker.internal"
     : "";
-  return `. Make sure that the deployment is running and that host and port are right${place}`;
+  return `. Make sure that the deployment is running and that host and port are right${containerHint}`;
 }
 
 /** Describes an unsuccessful response. `notFoundHint` is added for status 404. */

@@ -9,8 +9,8 @@ import type {
 import { AdminError } from "./admin-error.ts";
 import {
   type DiscoveryFailure,
+  type DiscoveryFailureKind,
   discoveryError,
-  type FailureKind,
   statusFailure,
   transportFailure,
 } from "./discovery-failure.ts";
@@ -56,7 +56,7 @@ export interface PostRequest extends DiscoverRequest {
 }
 
 /** Sends one POST request to a deployment, with the same added headers and errors as `Discover`. */
-export type Post = (request: PostRequest) => Promise<DiscoverResponse>;
+export type PostToDeployment = (request: PostRequest) => Promise<DiscoverResponse>;
 
 export interface DiscoveryTools {
   readonly discover: Discover;
@@ -84,7 +84,7 @@ const DELAY_MS_MAX = 1_000;
 /**
  * The time for which discovery retries after each kind of failure, counted from its first request.
  */
-const PATIENCE_MS: Readonly<Record<FailureKind, number>> = {
+const RETRY_TIMEOUT_MS: Readonly<Record<DiscoveryFailureKind, number>> = {
   // Long enough for a process that was started together with the registration.
   refused: 2_000,
   // Long enough for a new host name to resolve.
@@ -99,7 +99,7 @@ const PATIENCE_MS: Readonly<Record<FailureKind, number>> = {
  * at all.
  */
 const COMMAND_LINE = /^restate-cli\//;
-const COMMAND_LINE_PATIENCE_MS = 10_000;
+const COMMAND_LINE_TIMEOUT_MS = 10_000;
 
 /**
  * Fetches a deployment's manifest, with retries in case the deployment is still starting.
@@ -119,16 +119,16 @@ export async function discoverDeployment(
     const outcome = await ask(discover, { uri, secretUri, httpVersion, lambda, headers });
     if (!("error" in outcome)) return outcome;
     const elapsedMs = clock.monotonicMs() - startedAtMs;
-    const restMs = patienceOf(outcome.kind, client) - elapsedMs;
+    const restMs = retryTimeoutOf(outcome.kind, client) - elapsedMs;
     if (restMs <= 0 || client.signal.aborted) throw afterWaiting(outcome, elapsedMs);
     await pause(Math.min(delayMs, restMs));
     delayMs = Math.min(delayMs * DELAY_FACTOR, DELAY_MS_MAX);
   }
 }
 
-function patienceOf(kind: FailureKind, { userAgent = "" }: DiscoveryClient): number {
-  const patienceMs = PATIENCE_MS[kind];
-  return COMMAND_LINE.test(userAgent) ? Math.min(patienceMs, COMMAND_LINE_PATIENCE_MS) : patienceMs;
+function retryTimeoutOf(kind: DiscoveryFailureKind, { userAgent = "" }: DiscoveryClient): number {
+  const timeoutMs = RETRY_TIMEOUT_MS[kind];
+  return COMMAND_LINE.test(userAgent) ? Math.min(timeoutMs, COMMAND_LINE_TIMEOUT_MS) : timeoutMs;
 }
 
 /**

@@ -6,7 +6,7 @@ import { printJson } from "#base/json-text";
 import { awaitTimeSlice } from "#platform/listener/body-turns";
 import type { HttpRequest, HttpResponse } from "#platform/listener/http-server";
 import { AdminError } from "./admin-error.ts";
-import { type BodyHold, tooLarge } from "./body-size.ts";
+import { type BodyReservation, tooLarge } from "./body-size.ts";
 import type { ReplyStream } from "./route.ts";
 
 /** Smaller bodies are not worth compressing. */
@@ -17,7 +17,7 @@ const gzipAsync = promisify(gzip);
 /** Caches compressed bodies, so that a body sent to several clients is compressed only once. */
 const compressed = new WeakMap<Uint8Array, Promise<Uint8Array>>();
 
-export interface Answer {
+export interface BufferedResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array;
@@ -25,7 +25,7 @@ export interface Answer {
 
 export interface BodyBounds {
   readonly bytesMax: number;
-  readonly hold: BodyHold;
+  readonly hold: BodyReservation;
   /**
    * If true, assembling a large body yields to the event loop between blocks, so that calls are not
    * delayed.
@@ -75,11 +75,11 @@ export async function readBody(
   return whole;
 }
 
-export function jsonAnswer(
+export function jsonResponse(
   status: number,
   json: unknown,
   headers: Readonly<Record<string, string>> = {},
-): Answer {
+): BufferedResponse {
   return {
     status,
     headers: { "content-type": "application/json", ...headers },
@@ -87,37 +87,37 @@ export function jsonAnswer(
   };
 }
 
-export function emptyAnswer(
+export function emptyResponse(
   status: number,
   headers: Readonly<Record<string, string>> = {},
-): Answer {
+): BufferedResponse {
   return { status, headers, body: Buffer.alloc(0) };
 }
 
-export function errorAnswer(error: AdminError): Answer {
+export function errorResponse(error: AdminError): BufferedResponse {
   const { status, message } = error;
   const headers = { "stet-error": error.code, ...error.headers };
   switch (error.form) {
     case "json":
-      return jsonAnswer(status, { message, restate_code: error.restateCode ?? null }, headers);
+      return jsonResponse(status, { message, restate_code: error.restateCode ?? null }, headers);
     case "message-only":
-      return jsonAnswer(status, { message }, headers);
+      return jsonResponse(status, { message }, headers);
     case "text": {
       const type = { "content-type": "text/plain; charset=utf-8" };
       return { status, headers: { ...type, ...headers }, body: Buffer.from(message) };
     }
     case "empty":
-      return emptyAnswer(status, headers);
+      return emptyResponse(status, headers);
   }
 }
 
 /**
  * Sends a complete response, compressed if the client accepts gzip and the body is large enough.
  */
-export async function sendAnswer(
+export async function sendResponse(
   request: HttpRequest,
   response: HttpResponse,
-  answer: Answer,
+  answer: BufferedResponse,
 ): Promise<void> {
   let { body } = answer;
   const headers: Record<string, string | number> = { ...answer.headers };
@@ -137,7 +137,7 @@ export async function sendAnswer(
 }
 
 /** A response whose body is produced while it is sent. */
-export interface StreamedAnswer {
+export interface StreamedResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly stream: ReplyStream;
@@ -152,7 +152,7 @@ export interface StreamedAnswer {
 export async function sendStream(
   request: HttpRequest,
   response: HttpResponse,
-  { status, headers, stream, client }: StreamedAnswer,
+  { status, headers, stream, client }: StreamedResponse,
 ): Promise<void> {
   const { contentType, whole } = stream;
   if (whole !== undefined) {
@@ -178,10 +178,10 @@ export async function sendStream(
       if (client.aborted) return;
       // The cast is needed because HTTP/1 and HTTP/2 responses both have `write`, but with
       // different overloads.
-      const isRoomLeft = (response as ServerResponse).write(chunk, (error) => {
+      const canWriteMore = (response as ServerResponse).write(chunk, (error) => {
         if (!error) stream.release?.(chunk);
       });
-      if (isRoomLeft) continue;
+      if (canWriteMore) continue;
       await new Promise<void>((resolve) => {
         goOn = resolve;
       });

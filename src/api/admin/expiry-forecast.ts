@@ -8,9 +8,9 @@ import type { SchemaSnapshot } from "#runtime/schema/index";
 import { type ObjectSettings, objectSettingsOf } from "#runtime/schema/object-settings";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices } from "./admin-services.ts";
-import { parsePlace, printPlace } from "./page-place.ts";
-import { ask } from "./views/inspectors.ts";
-import type { ExpiryAnswer } from "./views/object-expiry.ts";
+import { parsePageCursor, printPageCursor } from "./page-place.ts";
+import { queryPartition } from "./views/inspectors.ts";
+import type { ExpiryResponse } from "./views/object-expiry.ts";
 
 /** A page ends when it has read this many rows, of any service, or has taken this long. */
 const PAGE_ROWS_MAX = 100_000;
@@ -18,7 +18,7 @@ const PAGE_MS_MAX = 1_000;
 
 type Services = Pick<AdminServices, "inspection" | "clock" | "format">;
 
-export interface ForecastQuestion extends Pick<ObjectSettings, "expiresAfterMs" | "handler"> {
+export interface ForecastQuery extends Pick<ObjectSettings, "expiresAfterMs" | "handler"> {
   readonly service: string;
   /** The `next_page` of the previous page. */
   readonly after?: string | undefined;
@@ -31,21 +31,21 @@ export interface ForecastQuestion extends Pick<ObjectSettings, "expiresAfterMs" 
  */
 export async function forecastExpiry(
   { inspection, clock, format }: Services,
-  { service, expiresAfterMs, handler, after }: ForecastQuestion,
+  { service, expiresAfterMs, handler, after }: ForecastQuery,
 ): Promise<ExpiryForecast> {
   if (!allows(format(), "object-catalogue")) {
     const text = 'Objects can expire after "stet cluster finish-upgrade"';
     throw new AdminError("UPGRADE_UNFINISHED", text);
   }
   const endMs = clock.monotonicMs() + PAGE_MS_MAX;
-  const { partitionIds, after: first } = parsePlace(after, inspection.allPartitionIds);
+  const { partitionIds, after: first } = parsePageCursor(after, inspection.allPartitionIds);
   let [index, next] = [0, first];
   let counts: ExpiryCounts = { objects: 0, at_once: 0, later: [], is_walking: false };
   let partitionId = partitionIds[index];
   for (let rowCount = 0; partitionId !== undefined && rowCount < PAGE_ROWS_MAX; ) {
-    const question = { partitionId, service, expiresAfterMs: expiresAfterMs ?? null, after: next };
-    const bytes = await ask(inspection, "console.expiry", question);
-    const answer = decodeJson<ExpiryAnswer>(bytes as Uint8Array);
+    const request = { partitionId, service, expiresAfterMs: expiresAfterMs ?? null, after: next };
+    const bytes = await queryPartition(inspection, "console.expiry", request);
+    const answer = decodeJson<ExpiryResponse>(bytes as Uint8Array);
     counts = addCounts(counts, answer);
     rowCount += answer.rowCount;
     next = answer.next;
@@ -57,7 +57,7 @@ export async function forecastExpiry(
     expires_after: expiresAfterMs === undefined ? null : formatDuration(expiresAfterMs),
     on_expiry: handler ?? null,
     ...counts,
-    next_page: partitionId === undefined ? null : printPlace(partitionId, next),
+    next_page: partitionId === undefined ? null : printPageCursor(partitionId, next),
   };
 }
 

@@ -5,13 +5,13 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { isJson } from "./request-body.ts";
 
-export interface SentByPage {
+export interface BrowserRequest {
   readonly method?: string | undefined;
   readonly headers: IncomingHttpHeaders;
 }
 
 /** True if a browser sent the request for a page of another site, and it may change something. */
-export function isOfForeignPage({ method, headers }: SentByPage): boolean {
+export function isCrossSiteChange({ method, headers }: BrowserRequest): boolean {
   if (method === "GET" || method === "HEAD") return false;
   const site = headers["sec-fetch-site"];
   if (site !== undefined) return site === "cross-site";

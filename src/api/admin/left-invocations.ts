@@ -25,7 +25,7 @@ const COLUMNS =
  * counts only while its attempt runs on the new deployment, or if it was paused during the release,
  * because nothing records which side it was paused on.
  */
-export async function findLeft(
+export async function findLeftInvocations(
   ask: QueryRows,
   release: Release,
   { after = "", limit }: { readonly after?: string | undefined; readonly limit: number },
@@ -47,7 +47,7 @@ export async function findLeft(
 }
 
 /** Rereads the given invocations, leaving out those that have completed. */
-export function readAgain(
+export function rereadInvocations(
   ask: QueryRows,
   ids: readonly InvocationId[],
 ): Promise<readonly LeftInvocation[]> {

@@ -16,17 +16,17 @@ import {
 } from "#security/permissions/limits";
 import { type ClientView, viewOf } from "#security/permissions/view";
 import { AdminError } from "./admin-error.ts";
-import type { AdminServices, AllServices, QueryRunner } from "./admin-services.ts";
+import type { AdminServices, AllAdminServices, QueryRunner } from "./admin-services.ts";
 import { CauseTrends } from "./views/cause-trends.ts";
-import type { Questions } from "./views/inspectors.ts";
-import { listWithin } from "./views/object-list.ts";
+import type { InspectorQueries } from "./views/inspectors.ts";
+import { listObjectsWithinLimits } from "./views/object-list.ts";
 
 /**
  * Wraps the services for one client, so that they show only data that it may see and change nothing
  * outside its token's limits. Clients with limits cannot reach the routes that do not enforce
  * limits.
  */
-export function servicesFor(services: AllServices, identity: Identity): AllServices {
+export function servicesFor(services: AllAdminServices, identity: Identity): AllAdminServices {
   const view = viewOf(identity);
   const { limits } = view;
   const client = `${identity.proof} ${identity.name}`;
@@ -51,10 +51,8 @@ export function servicesFor(services: AllServices, identity: Identity): AllServi
     trends: new CauseTrends(),
     // Add the limits to the cache key, because clients with different limits get different results.
     live: {
-      answer: (question, ...rest) =>
-        live.answer({ ...question, name: `${name} ${question.name}` }, ...rest),
-      next: (question, ...rest) =>
-        live.next({ ...question, name: `${name} ${question.name}` }, ...rest),
+      answer: (query, ...rest) => live.answer({ ...query, name: `${name} ${query.name}` }, ...rest),
+      next: (query, ...rest) => live.next({ ...query, name: `${name} ${query.name}` }, ...rest),
     },
     async *schedules(filter) {
       for await (const page of schedules(filter)) {
@@ -72,14 +70,14 @@ function limitQueries(runner: QueryRunner, client: string, view: ClientView): Qu
   const { limits } = view;
   return {
     query: (sql, format, { signal }) => runner.query(sql, format, { client, view, signal }),
-    ask: async (question, { signal } = {}) =>
-      runner.ask(view.seesPayloads ? question : withoutPayloads(question), {
+    ask: async (query, { signal } = {}) =>
+      runner.ask(view.seesPayloads ? query : withoutPayloads(query), {
         client,
         view,
         signal,
       }),
-    glance: async (question, patienceMs) =>
-      limits === undefined ? runner.glance(question, patienceMs) : undefined,
+    glance: async (query, timeoutMs) =>
+      limits === undefined ? runner.glance(query, timeoutMs) : undefined,
     prepare: () => runner.prepare(),
   };
 }
@@ -88,15 +86,15 @@ function limitQueries(runner: QueryRunner, client: string, view: ClientView): Qu
  * Keeps a search away from payloads. `contains:` then searches only id, key and error, and terms on
  * payload fields are refused.
  */
-function withoutPayloads(question: IndexQuery): IndexQuery {
-  if (!("terms" in question)) return question;
-  const terms = question.terms.map((term) => {
+function withoutPayloads(query: IndexQuery): IndexQuery {
+  if (!("terms" in query)) return query;
+  const terms = query.terms.map((term) => {
     if (term.field === "contains") return { ...term, field: "text" as const };
     if (!isPayloadField(term.field)) return term;
     const text = `"${term.field}:" looks at payloads, which the role of this token does not see`;
     throw new AdminError("ROLE_INSUFFICIENT", text);
   });
-  return { ...question, terms };
+  return { ...query, terms };
 }
 
 /** Wraps a change reader so that it reports that something has changed, but no invocation ids. */
@@ -132,11 +130,12 @@ function limitInspection(
     async inspect(whole) {
       // Hide a call's position in a limit's queue, because it counts other clients' calls, which
       // may also hold the limit's slots.
-      const isPlaced = whole.name === "console.invocation" || whole.name === "console.lines";
+      const showsQueuePosition =
+        whole.name === "console.invocation" || whole.name === "console.lines";
       const request = { ...(whole.request as Named), hidesPlaces: true, limits };
-      const asked = isPlaced ? { ...whole, request } : whole;
-      const { id, ids = [], service = "", key, scope } = asked.request as Named;
-      switch (asked.name as keyof Questions) {
+      const limited = showsQueuePosition ? { ...whole, request } : whole;
+      const { id, ids = [], service = "", key, scope } = limited.request as Named;
+      switch (limited.name as keyof InspectorQueries) {
         case "console.invocation":
         case "console.journal":
         case "console.steps":
@@ -145,34 +144,37 @@ function limitInspection(
         case "console.kept-state":
         case "console.payload": {
           const known = id && (await partitions.progress({ invocationId: id, known: undefined }));
-          return known && inspection.inspect(asked);
+          return known && inspection.inspect(limited);
         }
         case "console.payloads": {
           const found = await Promise.all(
             ids.map((invocationId) => partitions.progress({ invocationId, known: undefined })),
           );
-          const request = { ...(asked.request as Named), ids: ids.filter((_, at) => found[at]) };
-          return inspection.inspect({ ...asked, request });
+          const request = { ...(limited.request as Named), ids: ids.filter((_, at) => found[at]) };
+          return inspection.inspect({ ...limited, request });
         }
         case "console.object":
         case "console.state-value":
           if (!isWithinRestrictions(limits, { service, key, scope: scope ?? undefined })) {
             throw outsideLimits(limits);
           }
-          return inspection.inspect(asked);
+          return inspection.inspect(limited);
         case "console.objects":
-          return listWithin(inspection, asked, limits);
+          return listObjectsWithinLimits(inspection, limited, limits);
         case "console.streams":
-          return inspection.inspect({ ...asked, request: { ...(asked.request as Named), limits } });
+          return inspection.inspect({
+            ...limited,
+            request: { ...(limited.request as Named), limits },
+          });
         // The routes that send these requests have already checked the stream's name.
         case "console.stream":
         case "console.last-appends":
-          return inspection.inspect(asked);
+          return inspection.inspect(limited);
         // The ids in these requests come from lists that already respect the limits.
         case "console.lines":
         case "console.about":
         case "console.sampled-times":
-          return inspection.inspect(asked);
+          return inspection.inspect(limited);
         default:
           throw outsideLimits(limits);
       }

@@ -2,7 +2,7 @@
 import type { ServiceReport } from "#core/api-types/registry";
 import { findFlowChanges, type SchemaSnapshot } from "#runtime/schema/index";
 import type { AdminServices } from "./admin-services.ts";
-import { askThrough } from "./ask-rows.ts";
+import { rowQueryOf } from "./ask-rows.ts";
 
 /** The timeout of the count. The change is already stored, so its response must not wait long. */
 const COUNT_MS_MAX = 5_000;
@@ -57,7 +57,7 @@ async function countUnfinished(
     `AND target_service_name IN (${quoted}) ` +
     `AND created_at <= '${new Date(clock.nowMs()).toISOString()}' GROUP BY service, handler`;
   try {
-    const rows = await askThrough(introspection, AbortSignal.timeout(COUNT_MS_MAX))<Count>(query);
+    const rows = await rowQueryOf(introspection, AbortSignal.timeout(COUNT_MS_MAX))<Count>(query);
     return new Map(rows.map(({ service, handler, count }) => [`${service}/${handler}`, count]));
   } catch {
     // The change has succeeded anyway, and the response reports the count as unknown.

@@ -12,17 +12,17 @@ import type { DeploymentChoice } from "#runtime/partition/index";
 import type { QueryRows, ReplayedCall } from "#runtime/replay-check/index";
 import type { DiscoveredDeployment, StoredDeployment } from "#runtime/schema/index";
 import type { AdminServices } from "./admin-services.ts";
-import { runOne } from "./bulk/verbs.ts";
+import { runInvocationOperation } from "./bulk/verbs.ts";
 import { discoverDeployment } from "./discovery.ts";
-import { findPausedByFailure, type LeftInvocation, readAgain } from "./left-invocations.ts";
+import { findPausedByFailure, type LeftInvocation, rereadInvocations } from "./left-invocations.ts";
 import { checkReplay } from "./replay-check.ts";
 import type { RouteRequest } from "./route.ts";
 
 /** The maximum time to wait for a running invocation's step to end. */
 const PAUSE_MS_MAX = 5_000;
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
-interface Wish {
+interface MoveOptions {
   readonly isDryRun: boolean;
   readonly resumesPaused: boolean;
 }
@@ -55,14 +55,17 @@ export class MoveBack {
    *
    * @throws AdminError only before anything has changed
    */
-  async run(page: readonly LeftInvocation[], wish: Wish): Promise<readonly InvocationMove[]> {
+  async run(
+    page: readonly LeftInvocation[],
+    options: MoveOptions,
+  ): Promise<readonly InvocationMove[]> {
     const passed = await this.#check(page);
     const pausedIds = passed.filter(isPaused).map(({ id }) => id);
     const failed = await findPausedByFailure(this.#ask, pausedIds);
     for (const each of passed) {
-      if (isPaused(each) && !wish.resumesPaused && !failed.has(each.id))
+      if (isPaused(each) && !options.resumesPaused && !failed.has(each.id))
         this.#note(each, "kept-paused", "An operator has paused it");
-      else if (wish.isDryRun) this.#note(each, "movable");
+      else if (options.isDryRun) this.#note(each, "movable");
     }
     await this.#moveAll(passed.filter(({ id }) => !this.#results.has(id)));
     return page.map((each) => ({
@@ -133,21 +136,24 @@ export class MoveBack {
       await Promise.all(invocations.map((each) => isPaused(each) || this.#pause(each)));
       const endMs = clock.monotonicMs() + PAUSE_MS_MAX;
       while (open().length > 0) {
-        const isLastLook = clock.monotonicMs() > endMs;
+        const isLastPoll = clock.monotonicMs() > endMs;
         await this.#moveStopped(open());
-        if (isLastLook || open().length === 0) break;
-        await pause(LOOK_MS);
+        if (isLastPoll || open().length === 0) break;
+        await pause(POLL_MS);
       }
     } catch (error) {
       reason = errorMessage(error);
     }
     for (const each of open()) this.#note(each, "skipped", reason);
-    await Promise.all([...this.#paused].map((id) => this.#resumeInPlace(id)));
+    await Promise.all([...this.#paused].map((id) => this.#resumeUnmoved(id)));
   }
 
   async #pause(invocation: LeftInvocation): Promise<void> {
     const { id } = invocation;
-    const outcome = await runOne({ kind: "pause-invocation", invocationId: id }, this.#services);
+    const outcome = await runInvocationOperation(
+      { kind: "pause-invocation", invocationId: id },
+      this.#services,
+    );
     if (outcome.kind === "accepted") this.#paused.add(id);
     else if (outcome.kind !== "failed")
       this.#note(invocation, "skipped", "It was paused during the check");
@@ -161,7 +167,7 @@ export class MoveBack {
   /** Moves the invocations that have reached the paused state. */
   async #moveStopped(invocations: readonly LeftInvocation[]): Promise<void> {
     const ids = invocations.map(({ id }) => id);
-    const present = await readAgain(this.#ask, ids);
+    const present = await rereadInvocations(this.#ask, ids);
     for (const id of ids) if (!present.some((each) => each.id === id)) this.#note({ id }, "ended");
     const stopped = present.filter(isPaused);
     const grown = stopped.filter(
@@ -182,7 +188,7 @@ export class MoveBack {
     this.#note(invocation, "moved");
   }
 
-  async #resumeInPlace(id: InvocationId): Promise<void> {
+  async #resumeUnmoved(id: InvocationId): Promise<void> {
     const outcome = await this.#resume(id, { kind: "keep" });
     if (outcome.kind !== "failed" || outcome.code.startsWith("INVOCATION_")) return;
     const reason = outcome.reason.batch;
@@ -195,7 +201,10 @@ export class MoveBack {
   }
 
   #resume(invocationId: InvocationId, deployment: DeploymentChoice) {
-    return runOne({ kind: "resume-invocation", invocationId, deployment }, this.#services);
+    return runInvocationOperation(
+      { kind: "resume-invocation", invocationId, deployment },
+      this.#services,
+    );
   }
 }
 

@@ -4,7 +4,7 @@
  */
 import { invalidField } from "./admin-error.ts";
 
-export function printPlace(partitionId: number | undefined, name: string | null): string {
+export function printPageCursor(partitionId: number | undefined, name: string | null): string {
   return `${partitionId}.${Buffer.from(name ?? "").toString("base64url")}`;
 }
 
@@ -12,7 +12,7 @@ export function printPlace(partitionId: number | undefined, name: string | null)
  * Decodes a `next_page` cursor into the remaining partitions, and the name after which the first of
  * them continues.
  */
-export function parsePlace(text: string | undefined, all: readonly number[]) {
+export function parsePageCursor(text: string | undefined, all: readonly number[]) {
   if (text === undefined) return { partitionIds: all, after: null };
   const [, id, name = ""] = /^(\d+)\.([\w-]*)$/.exec(text) ?? [];
   const at = all.indexOf(Number(id ?? -1));

@@ -28,12 +28,12 @@ export function deploymentIdOf(text: string | undefined): DeploymentId {
  * Parses `keep`, `latest` or a deployment id.
  *
  * @param fallback the choice to use if the value is absent
- * @param place    `query parameter` or `request field`, for the error message
+ * @param source    `query parameter` or `request field`, for the error message
  */
 export function deploymentChoiceOf(
   text: string | undefined,
   fallback: "keep" | "latest",
-  place: "query parameter" | "request field",
+  source: "query parameter" | "request field",
 ): DeploymentChoice {
   if (text === undefined) return { kind: fallback };
   if (text === "keep" || text === "Keep") return { kind: "keep" };
@@ -42,6 +42,6 @@ export function deploymentChoiceOf(
   if (parsed.ok) return { kind: "id", id: parsed.value };
   throw new AdminError(
     "INVALID_ARGUMENT",
-    `The ${place} 'deployment' is invalid. Reason: ${parsed.error}`,
+    `The ${source} 'deployment' is invalid. Reason: ${parsed.error}`,
   );
 }

@@ -4,9 +4,9 @@ import { isPublicOperation } from "#base/operation";
 import { enqueueBody, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-turns";
 import type { HttpRequest } from "#platform/listener/http-server";
 import { AdminError } from "./admin-error.ts";
-import { BODY_SIZES, type BodyHold, busy } from "./body-size.ts";
+import { BODY_SIZES, type BodyReservation, nodeBusyError } from "./body-size.ts";
 import { readBody } from "./exchange.ts";
-import { parseBody, parseQuery, parseUnwanted } from "./request-body.ts";
+import { parseBody, parseQuery, parseUnexpectedBody } from "./request-body.ts";
 import type { Route, RouteRequest } from "./route.ts";
 
 type Read = Pick<RouteRequest<unknown, unknown>, "query" | "body">;
@@ -15,7 +15,7 @@ type Read = Pick<RouteRequest<unknown, unknown>, "query" | "body">;
 export async function readRequest(
   request: HttpRequest,
   route: Route,
-  { search, hold }: { readonly search: string; readonly hold: BodyHold },
+  { search, hold }: { readonly search: string; readonly hold: BodyReservation },
 ): Promise<Read> {
   // Only large reads queue for parsing. Changes come from trusted roles, and must not wait behind
   // requests that any client can send.
@@ -37,18 +37,18 @@ export async function readRequest(
   const bytes = await readBody(request, { bytesMax, hold, takesTurns });
   if (route.takes === "bytes") return { query, body: bytes };
   if (takesTurns && bytes.length > UNTHROTTLED_BODY_BYTES) await waitInLine(route);
-  const look = (json: unknown) => refuseStrayDryRun(route, "body", json);
+  const inspect = (json: unknown) => refuseStrayDryRun(route, "body", json);
   if (route.body === undefined) {
-    look(parseUnwanted(bytes));
+    inspect(parseUnexpectedBody(bytes));
     return { query, body: undefined };
   }
   const raw = { contentType: request.headers["content-type"], bytes };
-  return { query, body: await parseBody(route, raw, look) };
+  return { query, body: await parseBody(route, raw, inspect) };
 }
 
 async function waitInLine({ operation }: Route): Promise<void> {
   const turn = enqueueBody(isPublicOperation(operation));
-  if (turn === undefined) throw busy();
+  if (turn === undefined) throw nodeBusyError();
   await turn;
 }
 
@@ -60,10 +60,10 @@ export function isDryRun({ dryRun }: Route, read: Read): boolean {
 
 function refuseStrayDryRun(
   { dryRun, operation }: Route,
-  place: "headers" | keyof Read,
+  source: "headers" | keyof Read,
   members: unknown,
 ): void {
-  const stray = findStrayDryRun(members, dryRun?.in === place ? dryRun.as : undefined);
+  const stray = findStrayDryRun(members, dryRun?.in === source ? dryRun.as : undefined);
   if (stray === undefined) return;
   const way =
     dryRun &&

@@ -5,7 +5,7 @@ import type { AuditEnd } from "#security/audit/audit-log";
 import { printAuditFields } from "#security/audit/facts";
 import { NO_AUDIT } from "#security/audit/no-audit";
 import type { Identity, RequestCredentials } from "#security/auth/identity";
-import type { AllServices } from "./admin-services.ts";
+import type { AllAdminServices } from "./admin-services.ts";
 import { toAdminError } from "./error-mapping.ts";
 import { servicesFor } from "./limit-services.ts";
 import { isDryRun } from "./read-request.ts";
@@ -26,8 +26,8 @@ export function requestIdOf({ headers }: HttpRequest, random: Random): string {
 }
 
 /** Runs the route of an admitted request, and records the outcome in the audit log. */
-export async function answerRecorded(
-  services: AllServices,
+export async function handleWithAudit(
+  services: AllAdminServices,
   { route, identity, credentials }: Admitted,
   request: RouteRequest<unknown, unknown>,
 ): Promise<RouteReply> {
@@ -63,8 +63,8 @@ interface Admitted {
 }
 
 function endOf({ operation }: Route, { headers, recorded = {} }: RouteReply): AuditEnd {
-  const { facts = {}, ...end } = recorded;
+  const { details = {}, ...end } = recorded;
   // The `location` header ends with the id of the resource that the request has created.
   const created = operation.access === "change" && headers?.["location"]?.split("/").at(-1);
-  return { ...end, ...printAuditFields({ target: [created || undefined], ...facts }) };
+  return { ...end, ...printAuditFields({ target: [created || undefined], ...details }) };
 }

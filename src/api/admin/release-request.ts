@@ -44,8 +44,8 @@ export const releaseSchema = z
     error: "give `percent` or `steps`, and not both",
   });
 
-export function wishOf(body: z.output<typeof releaseSchema>): RequestedReleaseSettings {
-  const wish = {
+export function releaseOptionsOf(body: z.output<typeof releaseSchema>): RequestedReleaseSettings {
+  const options = {
     percent: body.percent,
     steps: body.steps,
     stepMs: body.step_time,
@@ -53,5 +53,5 @@ export function wishOf(body: z.output<typeof releaseSchema>): RequestedReleaseSe
     rollsBack: body.auto_rollback,
     slowdownMax: body.max_slowdown,
   } satisfies Record<keyof RequestedReleaseSettings, unknown>;
-  return Object.fromEntries(Object.entries(wish).filter(([, value]) => value !== undefined));
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
 }

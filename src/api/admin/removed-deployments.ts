@@ -15,9 +15,9 @@ export interface CallInventory {
  * The delay before the first scan. By then every node has seen the removal, and the calls that it
  * admitted earlier are recorded.
  */
-const FIRST_LOOK_MS = 60_000;
+const FIRST_SCAN_MS = 60_000;
 /** The interval between further scans. It is long because each scan reads all invocations. */
-const NEXT_LOOK_MS = 600_000;
+const NEXT_SCAN_MS = 600_000;
 
 /**
  * Forgets removed deployments once no call needs them. The node on which the deployments were
@@ -27,7 +27,7 @@ export class RemovedDeployments {
   readonly #registry: SchemaRegistry;
   readonly #inventory: CallInventory;
   readonly #logger: Logger;
-  #nextLook: ScheduledCall | undefined;
+  #nextScan: ScheduledCall | undefined;
   #isClosed = false;
 
   constructor(registry: SchemaRegistry, inventory: CallInventory, logger: Logger) {
@@ -38,24 +38,24 @@ export class RemovedDeployments {
 
   /** Schedules a scan after a change of deployments, unless a scan is already scheduled. */
   noteChange(): void {
-    if (this.#nextLook === undefined) this.#lookAfter(FIRST_LOOK_MS);
+    if (this.#nextScan === undefined) this.#scanAfter(FIRST_SCAN_MS);
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#nextLook?.cancel();
+    this.#nextScan?.cancel();
   }
 
-  #lookAfter(delayMs: number): void {
+  #scanAfter(delayMs: number): void {
     if (this.#isClosed || this.#registry.view().document.removed.length === 0) return;
-    this.#nextLook = this.#inventory.scheduler.after(delayMs, () => {
+    this.#nextScan = this.#inventory.scheduler.after(delayMs, () => {
       this.#forgetUnneeded()
         .catch((error: unknown) => {
           this.#logger.debug("Cannot tell yet which removed deployments calls need", { error });
         })
         .finally(() => {
-          this.#nextLook = undefined;
-          this.#lookAfter(NEXT_LOOK_MS);
+          this.#nextScan = undefined;
+          this.#scanAfter(NEXT_SCAN_MS);
         });
     });
   }

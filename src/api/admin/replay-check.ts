@@ -16,8 +16,8 @@ import {
 import { seesPayloads } from "#security/permissions/roles";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices, QueryRunner } from "./admin-services.ts";
-import { askThrough } from "./ask-rows.ts";
-import { type Asker, findNeeds } from "./code-needs.ts";
+import { rowQueryOf } from "./ask-rows.ts";
+import { findCodeNeeds, type RequestCaller } from "./code-needs.ts";
 
 /** The deployment with the new code, and the selection of calls to replay against it. */
 export interface ReplayCheck extends DeploymentConnection, Partial<CallSelection> {
@@ -50,9 +50,9 @@ const running = new WeakMap<object, number>();
  * @throws AdminError if the client's roles do not allow replay checks, or this node has no query
  *   engine
  */
-export function requireChecking(
+export function requireReplayCheckAllowed(
   { introspection }: AdminServices,
-  { roles }: Asker["identity"],
+  { roles }: RequestCaller["identity"],
 ): QueryRunner {
   // A replay check exposes payloads: the client chooses where journals are sent, and sees how they
   // differ.
@@ -74,10 +74,10 @@ export function requireChecking(
 export async function checkReplay(
   services: AdminServices,
   check: ReplayCheck,
-  { identity, signal }: Asker,
+  { identity, signal }: RequestCaller,
 ): Promise<ReplayReport> {
   const { post, clock, registry } = services;
-  const introspection = requireChecking(services, identity);
+  const introspection = requireReplayCheckAllowed(services, identity);
   const { ReplayTarget, ReplayUnanswered, replayCalls } = await import(
     "#runtime/replay-check/index"
   );
@@ -88,21 +88,26 @@ export async function checkReplay(
   }
   running.set(clock, others + 1);
   const { uri, secretUri, httpVersion, lambda, additionalHeaders, discovered, ...choice } = check;
-  const place = { uri, secretUri, httpVersion, lambda: lambdaSettingsOf({ lambda }, discovered) };
+  const connection = {
+    uri,
+    secretUri,
+    httpVersion,
+    lambda: lambdaSettingsOf({ lambda }, discovered),
+  };
   const endMs = clock.monotonicMs() + REPLAY_CHECK_MS_MAX;
   const ended = new AbortController();
   const series = AbortSignal.any([signal, ended.signal]);
   try {
     return await replayCalls({
       ...choice,
-      needs: (await findNeeds(services, { identity, signal }, choice.ids)).needs,
+      needs: (await findCodeNeeds(services, { identity, signal }, choice.ids)).needs,
       replaces: findDeployment(registry.view().document, check, registry.routingHeaders)?.id,
       count: choice.count ?? REPLAYED_CALLS,
-      ask: askThrough(introspection, series),
+      ask: rowQueryOf(introspection, series),
       target: new ReplayTarget(discovered, ({ headers, ...request }) =>
         post({
           ...request,
-          ...place,
+          ...connection,
           series,
           headers: [...headers, ...revealHeaders(additionalHeaders)],
         }),
@@ -127,12 +132,12 @@ export async function checkReplay(
 export async function requireReplay(
   services: AdminServices,
   check: ReplayCheck,
-  asker: Asker,
+  caller: RequestCaller,
 ): Promise<void> {
-  const report = await checkReplay(services, check, asker);
+  const report = await checkReplay(services, check, caller);
   const { calls, failures, skipped, handlers } = report;
   // An aborted check is incomplete, so it must not permit a change.
-  if (asker.signal.aborted) throw aborted();
+  if (caller.signal.aborted) throw aborted();
   if (hasSkippedAll(report)) {
     const text = `None of ${skipped} calls could be replayed within the limits: use "stet replay"`;
     throw new AdminError("REPLAY_FAILED", text);

@@ -17,16 +17,16 @@ export interface RawBody {
 /**
  * Parses and validates a JSON body.
  *
- * @param look receives the JSON before the route's schema drops unknown fields, and may throw
+ * @param inspect receives the JSON before the route's schema drops unknown fields, and may throw
  * @throws AdminError if the body is not JSON or does not match the route's schema
  */
 export async function parseBody(
   route: Route,
   raw: RawBody,
-  look: (json: unknown) => void,
+  inspect: (json: unknown) => void,
 ): Promise<unknown> {
   try {
-    return await parse(route, raw, look);
+    return await parse(route, raw, inspect);
   } catch (error) {
     if (route.refusesBodyIn === "text" || !(error instanceof AdminError)) throw error;
     const code = error.code === "UNPROCESSABLE" ? "INVALID_ARGUMENT" : error.code;
@@ -38,7 +38,7 @@ export async function parseBody(
  * Parses a body that was sent to a route without one, to detect a stray dry-run flag. From a body
  * that is not JSON, such as a form, it extracts only that flag.
  */
-export function parseUnwanted(bytes: Uint8Array): unknown {
+export function parseUnexpectedBody(bytes: Uint8Array): unknown {
   if (bytes.length === 0) return undefined;
   try {
     return parseBounded(decodeText(bytes), BODY_SIZES.small.valuesMax);
@@ -49,7 +49,11 @@ export function parseUnwanted(bytes: Uint8Array): unknown {
   }
 }
 
-async function parse(route: Route, raw: RawBody, look: (json: unknown) => void): Promise<unknown> {
+async function parse(
+  route: Route,
+  raw: RawBody,
+  inspect: (json: unknown) => void,
+): Promise<unknown> {
   if (route.body === undefined) return undefined;
   if (!isJson(raw.contentType)) {
     throw textError(
@@ -58,7 +62,7 @@ async function parse(route: Route, raw: RawBody, look: (json: unknown) => void):
     );
   }
   const json = await parseJson(raw, route);
-  look(json);
+  inspect(json);
   const parsed = route.body.safeParse(json, { error: describeIssue });
   // Restate's routes ignore unknown fields, so only Stet's own routes check for misspellings.
   const isOurs = route.path.startsWith("/stet/");

@@ -10,20 +10,20 @@ import type { ConnectionFields } from "./deployment-request.ts";
  * Returns the audit details of a deployment's connection: the address that will receive requests
  * and journals, and only the names of the headers.
  */
-export function connectionFacts(fields: ConnectionFields): AuditFields {
+export function connectionAuditDetails(fields: ConnectionFields): AuditFields {
   const { uri, arn } = fields;
   // Parse the address as the request does, so that the audit entry names the real destination
   // however it is spelled.
   const read = typeof uri === "string" ? readDeploymentAddress(uri) : readFunctionArn(arn ?? "");
   return {
-    to: read.ok ? placeOf(read.address.uri) : undefined,
+    to: read.ok ? addressWithoutQuery(read.address.uri) : undefined,
     assume_role_arn: fields.assume_role_arn?.trim() ? SECRET_MASK : undefined,
     headers: fields.additional_headers?.map(([name]) => name),
   };
 }
 
 /** Returns a deployment's stored address without its query string, which may contain a key. */
-export function placeOf(uri: string | undefined): string | undefined {
+export function addressWithoutQuery(uri: string | undefined): string | undefined {
   return uri?.split("?", 1)[0];
 }
 
@@ -31,7 +31,7 @@ export function placeOf(uri: string | undefined): string | undefined {
  * Returns the audit details of a Kafka configuration: the brokers that receive events and changes,
  * the token endpoint that receives credentials, and only the names of the properties.
  */
-export function kafkaFacts(properties: Readonly<Record<string, string>>): AuditFields {
+export function kafkaAuditDetails(properties: Readonly<Record<string, string>>): AuditFields {
   const brokers = ["bootstrap.servers", "metadata.broker.list"].flatMap(
     (name) => properties[name]?.split(",") ?? [],
   );

@@ -4,7 +4,7 @@ import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import type { AuditEnd } from "#security/audit/audit-log";
 import type { AuditFields } from "#security/audit/facts";
 import type { RequestCredentials, VerifiedIdentity } from "#security/auth/identity";
-import type { AdminServices, AllServices } from "./admin-services.ts";
+import type { AdminServices, AllAdminServices } from "./admin-services.ts";
 import type { BodySize } from "./body-size.ts";
 
 /** Methods of admin routes. HEAD is served wherever GET is. */
@@ -51,7 +51,7 @@ export interface RouteReply {
    * Audit details that only the handler has, such as the identity that signed in, or the reason why
    * a sign-in failed.
    */
-  readonly recorded?: Pick<AuditEnd, "identity" | "error"> & { readonly facts?: AuditFields };
+  readonly recorded?: Pick<AuditEnd, "identity" | "error"> & { readonly details?: AuditFields };
 }
 
 /**
@@ -90,7 +90,7 @@ export interface ReplyStream {
 /**
  * A route's declaration, from which routing, validation and the OpenAPI description are derived.
  */
-export interface Route<Services = AllServices> {
+export interface Route<Services = AllAdminServices> {
   readonly method: RouteMethod;
   /** The path, with `{name}` for parameters. Each parameter is a whole segment. */
   readonly path: string;

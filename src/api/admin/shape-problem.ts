@@ -52,11 +52,11 @@ export function describeProblem(error: z.ZodError): string {
   const isMissing = issue.code === "invalid_type" && issue.message.endsWith("received undefined");
   const path = isMissing ? issue.path.slice(0, -1) : issue.path;
   const message = isMissing ? `missing field \`${String(issue.path.at(-1))}\`` : issue.message;
-  const place = path
+  const fieldPath = path
     .map((part, index) => {
       if (typeof part === "number") return `[${part}]`;
       return index === 0 ? String(part) : `.${String(part)}`;
     })
     .join("");
-  return place === "" ? message : `${place}: ${message}`;
+  return fieldPath === "" ? message : `${fieldPath}: ${message}`;
 }

@@ -17,7 +17,7 @@ type Command = Partial<
 
 type ContractCommand = Extract<ServiceName, `contracts.${string}`>;
 
-export function registerCommands(calls: NodeCalls, service: ContractService): void {
+export function registerContractCommands(calls: NodeCalls, service: ContractService): void {
   const register = (
     name: ContractCommand,
     answer: (command: Command) => Promise<unknown>,

@@ -21,7 +21,7 @@ import {
   FileDescriptorSetSchema,
 } from "@bufbuild/protobuf/wkt";
 import { ServerError } from "#core/errors/index";
-import { type RawFile, withImports } from "./raw-files.ts";
+import { type RawDescriptorFile, withImports } from "./raw-files.ts";
 
 /**
  * Matches the types that custom options extend. Such extensions are no part of any user message.
@@ -65,7 +65,7 @@ function nameFields({ field, nestedType }: DescriptorProto): void {
  *
  * @throws ServerError `CONTRACT_INVALID`
  */
-export function readFiles(files: readonly RawFile[]): FileDescriptorSet {
+export function readFiles(files: readonly RawDescriptorFile[]): FileDescriptorSet {
   try {
     const file = files.map(({ bytes }) => fromBinary(FileDescriptorProtoSchema, bytes));
     return create(FileDescriptorSetSchema, { file });
@@ -81,13 +81,19 @@ export function readFiles(files: readonly RawFile[]): FileDescriptorSet {
  *
  * @throws ServerError `CONTRACT_INVALID` if imported files are missing
  */
-export function filesOf(all: readonly RawFile[], start: RawFile): FileDescriptorSet {
+export function filesOf(
+  all: readonly RawDescriptorFile[],
+  start: RawDescriptorFile,
+): FileDescriptorSet {
   const imported = filesWithImports(all, [start]);
   const holdsAny = imported.some(({ name }) => ANY_FILES.has(name));
   return readFiles(holdsAny ? filesWithImports(all, all) : imported);
 }
 
-function filesWithImports(all: readonly RawFile[], starts: readonly RawFile[]): readonly RawFile[] {
+function filesWithImports(
+  all: readonly RawDescriptorFile[],
+  starts: readonly RawDescriptorFile[],
+): readonly RawDescriptorFile[] {
   const { files, missing } = withImports(all, starts);
   if (missing.length === 0) return files;
   const text = `the descriptor set lacks ${missing.join(", ")}; let protoc add it`;

@@ -11,7 +11,7 @@ import type { ContractService } from "./index.ts";
  */
 const FILE_NAME = /^([^.].*)\.(?:binpb|pb|desc|protoset)$/;
 /** Polling interval. A file watcher would miss changes in network folders and mounted volumes. */
-const LOOK_INTERVAL_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 /** Maximum file size. The descriptor set of one service is never larger. */
 const FILE_BYTES_MAX = 32 * 1024 * 1024;
 
@@ -38,7 +38,7 @@ export class ContractFolder {
   /** Scans the folder immediately, and then periodically. */
   constructor(options: ContractFolderOptions) {
     this.#options = options;
-    void this.#look();
+    void this.#poll();
   }
 
   close(): void {
@@ -46,28 +46,28 @@ export class ContractFolder {
     this.#timer?.cancel();
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { path, logger, scheduler } = this.#options;
     // The folder may be mounted later, or the metadata may have no leader. Log each problem once,
     // and retry.
-    const error = await this.#lookAtAll().catch((failure: Error) => failure);
+    const error = await this.#scanFolder().catch((failure: Error) => failure);
     const problem = error?.message ?? "";
     if (error !== undefined && problem !== this.#problem) {
       logger.warn("Contracts wait", { folder: path, error });
     }
     this.#problem = problem;
     if (this.#isClosed) return;
-    this.#timer = scheduler.after(LOOK_INTERVAL_MS, () => void this.#look());
+    this.#timer = scheduler.after(POLL_INTERVAL_MS, () => void this.#poll());
   }
 
   /**
    * Scans all files. Resolves with the first file system error, but still reads the remaining
    * files.
    */
-  async #lookAtAll(): Promise<Error | undefined> {
+  async #scanFolder(): Promise<Error | undefined> {
     let problem: Error | undefined;
     for (const name of (await readdir(this.#options.path)).sort()) {
-      await this.#lookAt(name).catch((error: NodeJS.ErrnoException) => {
+      await this.#scanFile(name).catch((error: NodeJS.ErrnoException) => {
         if (error.syscall === undefined) throw error;
         problem ??= error;
       });
@@ -75,7 +75,7 @@ export class ContractFolder {
     return problem;
   }
 
-  async #lookAt(name: string): Promise<void> {
+  async #scanFile(name: string): Promise<void> {
     const service = FILE_NAME.exec(name)?.[1];
     if (service === undefined || this.#isClosed) return;
     const { path, contracts, logger } = this.#options;

@@ -22,7 +22,7 @@ import { DescribedFiles } from "./described-files.ts";
 import { findContractPath } from "./field-paths.ts";
 import { findFieldPath } from "./key-field.ts";
 import { MessageJson } from "./message-json.ts";
-import { requireModestSize } from "./message-size.ts";
+import { checkDecodedSize } from "./message-size.ts";
 import { withPlainMasks } from "./plain-masks.ts";
 
 /** The encodings that the client and the handler use for a message. */
@@ -36,7 +36,7 @@ export interface MessageForms {
   readonly isBinaryInside: boolean;
 }
 
-export interface ReadRequest {
+export interface DecodedRequest {
   readonly payload: Uint8Array;
   /** The key from the message's key field, or undefined if there is none. */
   readonly key: string | undefined;
@@ -122,7 +122,7 @@ export class ContractMethod {
   }
 
   /** @throws Error if the bytes are not a valid input message */
-  readRequest(received: Uint8Array, { isJson, isBinaryInside }: MessageForms): ReadRequest {
+  readRequest(received: Uint8Array, { isJson, isBinaryInside }: MessageForms): DecodedRequest {
     const message = isJson
       ? this.#json.read(this.#input, received)
       : this.#decode(this.#input, received);
@@ -145,7 +145,7 @@ export class ContractMethod {
   }
 
   #decode(type: DescMessage, bytes: Uint8Array): Message {
-    requireModestSize(type, bytes);
+    checkDecodedSize(type, bytes);
     return fromBinary(type, bytes);
   }
 

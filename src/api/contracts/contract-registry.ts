@@ -13,7 +13,7 @@ import {
   type StoredContracts,
 } from "./contract-document.ts";
 import type { ContractMethod, ContractMethods } from "./contract-methods.ts";
-import { findHandlerName, plainName } from "./handler-name.ts";
+import { findHandlerName, normaliseName } from "./handler-name.ts";
 
 /** The code that reads protobuf. A node loads it with its first contract. */
 let library: typeof import("./contract-methods.ts") | undefined;
@@ -22,12 +22,14 @@ let library: typeof import("./contract-methods.ts") | undefined;
  * Loads the protobuf module. Templates read contracts synchronously, so it must be loaded before
  * any contract exists.
  */
-export async function loadLibrary(): Promise<void> {
+export async function loadProtobufLibrary(): Promise<void> {
   library ??= await import("./contract-methods.ts");
 }
 
 function whenReadable<Value>({ contracts }: StoredContracts, value: Value): Value | Promise<Value> {
-  return library !== undefined || contracts.length === 0 ? value : loadLibrary().then(() => value);
+  return library !== undefined || contracts.length === 0
+    ? value
+    : loadProtobufLibrary().then(() => value);
 }
 
 /** A stored contract, whose descriptors are parsed on first use. */
@@ -48,8 +50,8 @@ export class Contract implements ServiceContract {
   }
 
   messagesOf(handler: string, handlers: readonly string[]): HandlerMessages | undefined {
-    this.#byPlainName ??= Map.groupBy(this.methods().all(), ({ name }) => plainName(name));
-    const calling = (this.#byPlainName.get(plainName(handler)) ?? []).filter(
+    this.#byPlainName ??= Map.groupBy(this.methods().all(), ({ name }) => normaliseName(name));
+    const calling = (this.#byPlainName.get(normaliseName(handler)) ?? []).filter(
       ({ name, isStreaming }) => !isStreaming && findHandlerName(handlers, name) === handler,
     );
     return (calling.find(({ name }) => name === handler) ?? calling[0])?.messages;

@@ -7,7 +7,7 @@ import type { ContractReport, MethodReport } from "#core/api-types/operators";
 import { ServerError } from "#core/errors/index";
 import { checkContract, type SchemaSnapshot } from "#runtime/schema/index";
 import type { ContractsDocument, StoredContract } from "./contract-document.ts";
-import { Contract, type ContractRegistry, loadLibrary } from "./contract-registry.ts";
+import { Contract, type ContractRegistry, loadProtobufLibrary } from "./contract-registry.ts";
 import { findHandlerName } from "./handler-name.ts";
 import type { ContractRequest } from "./read-contract.ts";
 
@@ -36,7 +36,7 @@ export class ContractService {
    */
   async set(request: ContractRequest, isDryRun: boolean): Promise<ContractReport> {
     const { readContract } = await import("./read-contract.ts");
-    await loadLibrary();
+    await loadProtobufLibrary();
     const nowMs = this.#clock.nowMs();
     const contract = await this.#contracts.change((contracts) => {
       const before = contracts.find(({ service }) => service === request.service);
@@ -104,7 +104,7 @@ export class ContractService {
   }
 }
 
-interface ServiceFacts {
+interface ServiceInfo {
   readonly service: string;
   /** The service has one instance per key. */
   readonly isKeyed: boolean;
@@ -112,7 +112,7 @@ interface ServiceFacts {
 }
 
 function remarksOn(
-  { service, isKeyed, handlers }: ServiceFacts,
+  { service, isKeyed, handlers }: ServiceInfo,
   methods: readonly MethodReport[],
 ): readonly string[] {
   const streaming = methods.filter(({ isStreaming }) => isStreaming).map(({ name }) => name);

@@ -26,7 +26,7 @@ export interface KeyedService {
  * fields and values are compatible. So are renamed messages, since clients do not send message
  * names.
  */
-export function findProblems(before: KeyedService, after: KeyedService): readonly string[] {
+export function findBreakingChanges(before: KeyedService, after: KeyedService): readonly string[] {
   const problems: string[] = [];
   if (before.service.typeName !== after.service.typeName) {
     problems.push(`${before.service.typeName} is ${after.service.typeName}: no client finds it`);

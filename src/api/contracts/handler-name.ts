@@ -4,12 +4,12 @@
  */
 export function findHandlerName(handlers: readonly string[], method: string): string | undefined {
   if (handlers.includes(method)) return method;
-  const wanted = plainName(method);
-  const found = handlers.filter((handler) => plainName(handler) === wanted);
+  const wanted = normaliseName(method);
+  const found = handlers.filter((handler) => normaliseName(handler) === wanted);
   return found.length === 1 ? found[0] : undefined;
 }
 
 /** Normalises a name, so that all its spellings compare equal. */
-export function plainName(name: string): string {
+export function normaliseName(name: string): string {
   return name.replaceAll(/[_-]/g, "").toLowerCase();
 }

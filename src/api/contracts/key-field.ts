@@ -46,7 +46,7 @@ export function findFieldPath(
 }
 
 /** The settings and options that determine the key fields. */
-export interface KeySource {
+export interface KeyFieldSettings {
   /**
    * Each is a path such as `order_id`, for all methods that have that field, or
    * `GetOrder:order.id`, for one method.
@@ -62,9 +62,9 @@ export interface KeySource {
  *
  * @throws ServerError `CONTRACT_INVALID` for a setting that fits no method
  */
-export function findKeys(
+export function findKeyFields(
   service: DescService,
-  { settings, isKept, registry }: KeySource,
+  { settings, isKept, registry }: KeyFieldSettings,
 ): Record<string, string> {
   const read = settings.map(readSetting);
   const used = new Set<KeySetting>();

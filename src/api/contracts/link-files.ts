@@ -14,9 +14,9 @@ import {
 /** Adds imports to a set in which no file has any, and makes type names fully qualified. */
 export function linkFiles(descriptorSet: Uint8Array): Uint8Array {
   const set = fromBinary(FileDescriptorSetSchema, descriptorSet);
-  const homes = new Map<string, string>();
-  for (const file of set.file) declare(file, file.package, file.name, homes);
-  for (const file of set.file) linkFile(file, homes);
+  const filesByType = new Map<string, string>();
+  for (const file of set.file) declare(file, file.package, file.name, filesByType);
+  for (const file of set.file) linkFile(file, filesByType);
   return toBinary(FileDescriptorSetSchema, set);
 }
 
@@ -32,22 +32,22 @@ function declare(
   { enumType, messageType = [], nestedType = [] }: Declaring,
   scope: string,
   file: string,
-  homes: Map<string, string>,
+  filesByType: Map<string, string>,
 ): void {
-  for (const { name } of enumType) homes.set(within(scope, name), file);
+  for (const { name } of enumType) filesByType.set(within(scope, name), file);
   for (const message of [...messageType, ...nestedType]) {
     const name = within(scope, message.name);
-    homes.set(name, file);
-    declare(message, name, file, homes);
+    filesByType.set(name, file);
+    declare(message, name, file, filesByType);
   }
 }
 
-function linkFile(file: FileDescriptorProto, homes: ReadonlyMap<string, string>): void {
+function linkFile(file: FileDescriptorProto, filesByType: ReadonlyMap<string, string>): void {
   const imports = new Set<string>();
   const link = (name: string, scope: string): string => {
-    const found = findType(name, scope, homes);
-    const home = found === undefined ? undefined : homes.get(found);
-    if (home !== undefined && home !== file.name) imports.add(home);
+    const found = findType(name, scope, filesByType);
+    const declaringFile = found === undefined ? undefined : filesByType.get(found);
+    if (declaringFile !== undefined && declaringFile !== file.name) imports.add(declaringFile);
     return found === undefined ? name : `.${found}`;
   };
   const linkFields = (fields: readonly FieldDescriptorProto[], scope: string): void => {
@@ -79,12 +79,12 @@ function linkFile(file: FileDescriptorProto, homes: ReadonlyMap<string, string>)
 function findType(
   name: string,
   scope: string,
-  homes: ReadonlyMap<string, string>,
+  filesByType: ReadonlyMap<string, string>,
 ): string | undefined {
   if (name.startsWith(".")) return name.slice(1);
   for (let outer = scope; ; outer = outer.slice(0, Math.max(outer.lastIndexOf("."), 0))) {
     const candidate = within(outer, name);
-    if (homes.has(candidate)) return candidate;
+    if (filesByType.has(candidate)) return candidate;
     if (outer === "") return undefined;
   }
 }

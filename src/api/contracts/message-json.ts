@@ -27,7 +27,7 @@ import { decodeText } from "#base/decode-text";
 import { JsonText, mayHaveLongNumbers, parseLongNumbers } from "#base/json-text";
 import { shortestFloat } from "#base/shortest-float";
 import { MaskNames } from "./plain-masks.ts";
-import { isPlain, type JsonChange, walkJson } from "./walk-json.ts";
+import { type JsonTransform, needsNoTransform, walkJson } from "./walk-json.ts";
 
 /** An `Any` may hold these well-known types, whether or not a file imports them. */
 const KNOWN_TO_ALL = [
@@ -43,8 +43,8 @@ const KNOWN_TO_ALL = [
 /** Reads and prints the messages of a contract as proto3 JSON. */
 export class MessageJson {
   readonly #types: Registry;
-  readonly #printed: JsonChange;
-  readonly #read: JsonChange;
+  readonly #printed: JsonTransform;
+  readonly #read: JsonTransform;
 
   /** @param registry the types, with field masks rewritten by `withPlainMasks` */
   constructor(registry: FileRegistry) {
@@ -57,7 +57,7 @@ export class MessageJson {
   /** Returns a message as a JSON value, to be printed with `printJson`. */
   print(type: DescMessage, message: Message): JsonValue {
     const json = toJson(type, message, { alwaysEmitImplicit: true, registry: this.#types });
-    if (isPlain(type)) return json;
+    if (needsNoTransform(type)) return json;
     return walkJson(type, json, { change: this.#printed, types: this.#types });
   }
 
@@ -72,7 +72,7 @@ export class MessageJson {
     const isNothing = /^\s*(?:null\s*)?$/.test(text);
     if (isNothing && type.typeName !== "google.protobuf.Value") return create(type);
     const json = isNothing ? null : (parseLongNumbers(text) as JsonValue);
-    const isFitting = isPlain(type) && !mayHaveLongNumbers(text);
+    const isFitting = needsNoTransform(type) && !mayHaveLongNumbers(text);
     const fitting = isFitting
       ? json
       : walkJson(type, json, { change: this.#read, types: this.#types });

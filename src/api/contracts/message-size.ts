@@ -38,19 +38,19 @@ const ITEM_BYTES: Readonly<Partial<Record<ScalarType, number>>> = {
 };
 
 /** @throws Error if the message has more than `FIELDS_MAX` fields */
-export function requireModestSize(type: DescMessage, bytes: Uint8Array): void {
+export function checkDecodedSize(type: DescMessage, bytes: Uint8Array): void {
   if (bytes.length < COUNTED_BYTES_MIN) return;
   const reader = new BinaryReader(bytes);
   if (countFields(shapeOf(type), reader, { end: bytes.length, depth: 0 }) <= FIELDS_MAX) return;
   throw new Error(`it consists of more than ${FIELDS_MAX} fields; send it in parts`);
 }
 
-interface Place {
+interface MessageBounds {
   readonly end: number;
   readonly depth: number;
 }
 
-function countFields(shape: Shape, reader: BinaryReader, { end, depth }: Place): number {
+function countFields(shape: Shape, reader: BinaryReader, { end, depth }: MessageBounds): number {
   let count = shape.fieldCount;
   while (reader.pos < end && count <= FIELDS_MAX) {
     const [number, wireType] = reader.tag();

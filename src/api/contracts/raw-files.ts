@@ -14,7 +14,7 @@ const SOURCE_INFO = 9;
 const FILE_TAG = 0x0a;
 const WIRE_LENGTH = 2;
 
-export interface RawFile {
+export interface RawDescriptorFile {
   readonly name: string;
   readonly dependencies: readonly string[];
   /** Full names of its services. */
@@ -28,9 +28,9 @@ export interface RawFile {
  *
  * @throws WireFormatError if the bytes are malformed
  */
-export function readRawFiles(set: Uint8Array): readonly RawFile[] {
+export function readRawFiles(set: Uint8Array): readonly RawDescriptorFile[] {
   const reader = new ByteReader(set);
-  const files: RawFile[] = [];
+  const files: RawDescriptorFile[] = [];
   while (reader.position < set.length) {
     const tag = reader.readVarint();
     if (tag === FILE_TAG) files.push(readRawFile(reader.readBytes()));
@@ -39,7 +39,7 @@ export function readRawFiles(set: Uint8Array): readonly RawFile[] {
   return files;
 }
 
-function readRawFile(file: Uint8Array): RawFile {
+function readRawFile(file: Uint8Array): RawDescriptorFile {
   const reader = new ByteReader(file);
   const kept: Uint8Array[] = [];
   const dependencies: string[] = [];
@@ -83,11 +83,11 @@ function readName(declaration: Uint8Array): string {
  * missing.
  */
 export function withImports(
-  all: readonly RawFile[],
-  starts: readonly RawFile[],
-): { readonly files: readonly RawFile[]; readonly missing: readonly string[] } {
+  all: readonly RawDescriptorFile[],
+  starts: readonly RawDescriptorFile[],
+): { readonly files: readonly RawDescriptorFile[]; readonly missing: readonly string[] } {
   const byName = new Map(all.map((file) => [file.name, file]));
-  const files: RawFile[] = [];
+  const files: RawDescriptorFile[] = [];
   const missing: string[] = [];
   const seen = new Set<string>();
   const visit = (name: string): void => {

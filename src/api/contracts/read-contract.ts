@@ -5,10 +5,10 @@ import { ServerError } from "#core/errors/index";
 import type { StoredContract } from "./contract-document.ts";
 import { encodeNeededFiles, filesOf, registryOf } from "./contract-files.ts";
 import { ContractMethods } from "./contract-methods.ts";
-import { findProblems } from "./find-problems.ts";
-import { findKeys } from "./key-field.ts";
+import { findBreakingChanges } from "./find-problems.ts";
+import { findKeyFields } from "./key-field.ts";
 import { linkFiles } from "./link-files.ts";
-import { type RawFile, readRawFiles } from "./raw-files.ts";
+import { type RawDescriptorFile, readRawFiles } from "./raw-files.ts";
 
 /**
  * Maximum size of the descriptors that a service needs. Parsing this many bytes takes half a
@@ -45,12 +45,12 @@ export function readContract(
 ): StoredContract {
   const raw = readSet(request.descriptorSet);
   const protobufService = chooseService(raw, request, before?.protobufService);
-  const file = raw.find(({ services }) => services.includes(protobufService)) as RawFile;
+  const file = raw.find(({ services }) => services.includes(protobufService)) as RawDescriptorFile;
   const registry = registryOf(filesOf(raw, file));
   const service = registry.getService(protobufService) as DescService;
   const keySettings = request.keys?.filter((key) => key !== "") ?? before?.keySettings ?? [];
   const isKept = request.keys === undefined;
-  const keys = findKeys(service, { settings: keySettings, isKept, registry });
+  const keys = findKeyFields(service, { settings: keySettings, isKept, registry });
   if (before !== undefined && !request.isForced) requireCompatible(before, { service, keys });
   const needed = encodeNeededFiles(registry, service);
   if (needed.length > NEEDED_BYTES_MAX) {
@@ -74,7 +74,7 @@ export function readContract(
   return contract;
 }
 
-function readSet(bytes: Uint8Array): readonly RawFile[] {
+function readSet(bytes: Uint8Array): readonly RawDescriptorFile[] {
   const start = Buffer.from(bytes.subarray(0, 1_000)).toString("latin1");
   if (/^\s*(\/\/|\/\*|syntax\b|edition\b|package\b)/.test(start)) {
     throw invalid("this is a .proto file, and not a descriptor set");
@@ -93,7 +93,7 @@ function readSet(bytes: Uint8Array): readonly RawFile[] {
 
 /** @throws ServerError if the request does not identify exactly one protobuf service */
 function chooseService(
-  files: readonly RawFile[],
+  files: readonly RawDescriptorFile[],
   { service, protobufService }: ContractRequest,
   before: string | undefined,
 ): string {
@@ -118,10 +118,10 @@ function simpleNameOf(name: string): string {
 
 function requireCompatible(
   before: StoredContract,
-  after: Parameters<typeof findProblems>[1],
+  after: Parameters<typeof findBreakingChanges>[1],
 ): void {
   const { service } = new ContractMethods(before);
-  const problems = findProblems({ service, keys: before.keys }, after);
+  const problems = findBreakingChanges({ service, keys: before.keys }, after);
   if (problems.length === 0) return;
   const named = problems.slice(0, NAMED_PROBLEMS_MAX).map((problem) => `\n- ${problem}`);
   const rest = problems.length - named.length;

@@ -10,7 +10,7 @@ import { hasCustomJsonRepresentation } from "@bufbuild/protobuf/wkt";
 import { PATHS_TYPE } from "./plain-masks.ts";
 
 /** Transformations that `walkJson` applies to the values in a message's JSON. */
-export interface JsonChange {
+export interface JsonTransform {
   /** @param scalar the value's type, or undefined inside a `Struct`, `Value` or `ListValue` */
   value(json: JsonValue, scalar: ScalarType | undefined): JsonValue;
   mask(json: JsonValue): JsonValue;
@@ -23,7 +23,7 @@ export interface JsonChange {
 export function walkJson(
   type: DescMessage,
   json: JsonValue,
-  { change, types }: { readonly change: JsonChange; readonly types: Registry },
+  { change, types }: { readonly change: JsonTransform; readonly types: Registry },
 ): JsonValue {
   const walkAnything = (value: JsonValue): JsonValue => {
     if (Array.isArray(value)) return value.map(walkAnything);
@@ -78,7 +78,7 @@ const plainTypes = new WeakMap<DescMessage, boolean>();
  * Returns whether the library's JSON form is correct for a message type as it is, so that
  * `walkJson` can be skipped.
  */
-export function isPlain(type: DescMessage): boolean {
+export function needsNoTransform(type: DescMessage): boolean {
   const known = plainTypes.get(type);
   if (known !== undefined) return known;
   const reached = new Set([type]);

@@ -14,7 +14,7 @@ import type { RouteAnswer, RouteEnvironment, RouteResponse } from "./http/enviro
 import type { IngressRequest } from "./http/ingress-request.ts";
 
 /** The operation that a request needs permission for, and the function that handles the request. */
-interface Asked {
+interface GuardedRoute {
   readonly operation: Operation;
   /** Handles the request, in an environment that is restricted to the token's limits. */
   answer(environment: RouteEnvironment): RouteAnswer;
@@ -30,7 +30,7 @@ export function admitRequest(
   request: IngressRequest,
   authorizer: Authorizer,
   environment: RouteEnvironment,
-  { operation, answer }: Asked,
+  { operation, answer }: GuardedRoute,
 ): RouteAnswer {
   const { exchange } = request;
   if (operation === INGRESS_OPERATIONS.serve && hasDialInSecret(exchange, environment)) {
@@ -52,7 +52,7 @@ export function admitRequest(
     }
     const { target, connection } = credentials;
     const event = { operation, identity, target, address: connection.remoteAddress };
-    return audit.record(event, () => answer(allowed), describeEnd);
+    return audit.record(event, () => answer(allowed), auditEndOf);
   };
   const admitted = admit(authorizer, operation, credentials);
   return admitted instanceof Promise ? admitted.then(goOn, refuse) : goOn(admitted);
@@ -122,7 +122,7 @@ function within(
 }
 
 /** Returns the outcome of a request as the audit log records it. */
-export function describeEnd(
+export function auditEndOf(
   outcome: { readonly value: RouteResponse } | { readonly error: unknown },
 ): AuditEnd {
   if ("error" in outcome) {

@@ -11,7 +11,7 @@ import { findHttpRoute } from "./http/find-http-route.ts";
 import type { IngressRequest } from "./http/ingress-request.ts";
 import { ingressErrorResponse } from "./http/responses.ts";
 import type { HttpRoute } from "./http/restate-routes.ts";
-import { findAgain } from "./latest-registry.ts";
+import { retryWithLatestRegistry } from "./latest-registry.ts";
 import { answerLink, isLinkRequest } from "./links/answer-link.ts";
 
 /**
@@ -59,7 +59,9 @@ function answerHttp(
   try {
     return route.answer(request, environment);
   } catch (error) {
-    return findAgain(error, { request, environment }, () => route.answer(request, environment));
+    return retryWithLatestRegistry(error, { request, environment }, () =>
+      route.answer(request, environment),
+    );
   }
 }
 

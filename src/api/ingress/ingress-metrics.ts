@@ -24,8 +24,8 @@ export interface IngressMetrics {
   onRequestAdmitted(): void;
   /** A request was refused because too many were in flight. */
   onRequestRateLimited(): void;
-  /** A request was answered. `facts` is undefined for anything but calls and sends. */
-  onRequestFinished(facts: FinishedRequest | undefined): void;
+  /** A request was answered. `request` is undefined for anything but calls and sends. */
+  onRequestFinished(request: FinishedRequest | undefined): void;
   onConnectionOpened(): void;
   onConnectionClosed(): void;
 }

@@ -18,7 +18,7 @@ const PROBES: ReadonlySet<string> = new Set(["/", "/AWS.ALB/healthcheck"]);
  *
  * @throws the given error, if it has any other cause
  */
-export function findAgain<T>(
+export function retryWithLatestRegistry<T>(
   error: unknown,
   { request, environment }: { request: IngressRequest; environment: RouteEnvironment },
   find: () => T | Promise<T>,

@@ -14,7 +14,7 @@ function pathParameter(name: string, description?: string): JsonObject {
 }
 
 /** Parameters that operations refer to. */
-export const PARAMETERS: JsonObject = {
+export const OPENAPI_PARAMETERS: JsonObject = {
   delay: {
     name: "delay",
     in: "query",
@@ -48,7 +48,7 @@ function errorResponse(description: string, example: JsonObject): JsonObject {
 }
 
 /** Responses that operations refer to. */
-export const RESPONSES: JsonObject = {
+export const OPENAPI_RESPONSES: JsonObject = {
   GenericError: errorResponse("Error response", {
     code: 500,
     message: "Internal server error",
@@ -155,7 +155,7 @@ function targetSchema(target: string, required: readonly string[], optional: rea
  * Schemas that operations refer to. They have Restate's names, so that generated clients stay
  * compatible.
  */
-export const SCHEMAS: JsonObject = {
+export const OPENAPI_SCHEMAS: JsonObject = {
   RestateError: ERROR_SCHEMA,
   RestateInvocationStatus: STATUS_SCHEMA,
   RestateInvocationTarget: {
@@ -174,7 +174,7 @@ export const SCHEMAS: JsonObject = {
 };
 
 /** Tags that group the operations. */
-export const TAGS: readonly JsonObject[] = [
+export const OPENAPI_TAGS: readonly JsonObject[] = [
   { name: "Send to handler", description: "Send to handler" },
   {
     name: "Invocations output and status",

@@ -15,7 +15,7 @@ const STATUS: JsonObject = {
 const NOT_READY: JsonObject = { "470": componentRef("responses", "InvocationNotReadyError") };
 
 /** The operations on an existing invocation, by their name in the path. */
-const QUESTIONS: Readonly<Record<string, { readonly [field: string]: unknown }>> = {
+const OPERATIONS: Readonly<Record<string, { readonly [field: string]: unknown }>> = {
   attach: {
     operationId: "attachInvocation",
     summary: "Attach to invocation",
@@ -45,8 +45,8 @@ const QUESTIONS: Readonly<Record<string, { readonly [field: string]: unknown }>>
  */
 export const INVOCATION_PATHS: JsonObject = Object.assign(
   {},
-  ...Object.entries(QUESTIONS).map(([name, question]) => {
-    const { operationId, summary, description, success, others } = question;
+  ...Object.entries(OPERATIONS).map(([name, operation]) => {
+    const { operationId, summary, description, success, others } = operation;
     const common = {
       tags: ["Invocations output and status"],
       description,

@@ -1,6 +1,12 @@
 /** Describes what a service offers at the ingress, as OpenAPI 3.1. */
 import type { HandlerType, ServiceType } from "#core/model/index";
-import { componentRef, PARAMETERS, RESPONSES, SCHEMAS, TAGS } from "./openapi-components.ts";
+import {
+  componentRef,
+  OPENAPI_PARAMETERS,
+  OPENAPI_RESPONSES,
+  OPENAPI_SCHEMAS,
+  OPENAPI_TAGS,
+} from "./openapi-components.ts";
 import { INVOCATION_PATHS } from "./openapi-invocations.ts";
 import { listPathsOf } from "./openapi-lists.ts";
 
@@ -47,7 +53,7 @@ export function openApiOf(service: OpenApiService, options: OpenApiOptions): Jso
   const { ingressUrl, indexFields = [] } = options;
   const handlers = service.handlers.filter((handler) => isListed(service, handler));
   const calls = Object.assign({}, ...handlers.map((handler) => pathsOf(service, handler)));
-  const schemas = Object.assign({ ...SCHEMAS }, ...handlers.map(schemasOf));
+  const schemas = Object.assign({ ...OPENAPI_SCHEMAS }, ...handlers.map(schemasOf));
   return {
     openapi: "3.1.0",
     info: {
@@ -57,9 +63,9 @@ export function openApiOf(service: OpenApiService, options: OpenApiOptions): Jso
       ...extensionsOf(service.metadata),
     },
     servers: [{ url: ingressUrl, description: "Ingress URL" }],
-    tags: TAGS,
+    tags: OPENAPI_TAGS,
     paths: { ...calls, ...listPathsOf(service.name, indexFields), ...INVOCATION_PATHS },
-    components: { parameters: PARAMETERS, responses: RESPONSES, schemas },
+    components: { parameters: OPENAPI_PARAMETERS, responses: OPENAPI_RESPONSES, schemas },
   };
 }
 

@@ -10,9 +10,9 @@ import { IngressError } from "#runtime/submit/ingress-error";
 import { overloaded, shuttingDown } from "#runtime/submit/routing-failure";
 import { refuseRequest } from "./answer-request.ts";
 import { allowCrossOrigin, preflightResponse, withCrossOrigin } from "./cross-origin.ts";
-import { isOfDialIns } from "./grpc/dial-in.ts";
+import { isDialInPath } from "./grpc/dial-in.ts";
 import type { Route, RouteEnvironment, RouteResponse } from "./http/environment.ts";
-import type { CallFacts, IngressRequest } from "./http/ingress-request.ts";
+import type { CallMetricLabels, IngressRequest } from "./http/ingress-request.ts";
 import { parseRequestPath } from "./http/request-path.ts";
 import { emptyResponse } from "./http/responses.ts";
 import { type IngressMetrics, outcomeOf } from "./ingress-metrics.ts";
@@ -82,7 +82,7 @@ export class RequestHandler {
     if (streams !== undefined && exchange.target.startsWith(STREAMS_PATH)) {
       this.#handleStream(exchange, streams(environment));
     } else if (exchange.connection.port === "streams" && !exchange.target.startsWith(LINKS_PATH)) {
-      this.#handleStranger(exchange);
+      this.#handleOtherOnStreamsPort(exchange);
     } else this.#handleCall(exchange);
   }
 
@@ -104,7 +104,7 @@ export class RequestHandler {
    * Handles other paths on the public port for streams. Health checks succeed there, but do not
    * list the services.
    */
-  #handleStranger(exchange: ServerExchange): void {
+  #handleOtherOnStreamsPort(exchange: ServerExchange): void {
     const { method, target, headers } = exchange;
     const isProbe = target === HEALTH_PATH;
     if (method === "OPTIONS") exchange.respond(preflightResponse(headers));
@@ -118,7 +118,7 @@ export class RequestHandler {
   #handleCall(exchange: ServerExchange): void {
     const { environment, metrics } = this.#options;
     const { headers, contentLength } = exchange;
-    const isOfCaller = !isOfDialIns(exchange.target);
+    const isOfCaller = !isDialInPath(exchange.target);
     if (contentLength !== undefined && contentLength > environment.requestBytesMax) {
       exchange.respond(tooLong(exchange, environment.requestBytesMax));
     } else if (exchange.method === "OPTIONS") {
@@ -268,7 +268,7 @@ interface Admission {
 }
 
 function finishedOf(
-  call: CallFacts | undefined,
+  call: CallMetricLabels | undefined,
   response: RouteResponse,
   durationMs: number,
 ): Parameters<IngressMetrics["onRequestFinished"]>[0] {

@@ -6,9 +6,9 @@
  */
 
 export type {
-  Asker,
   Introspection,
   IntrospectionOptions,
+  QueryCaller,
   SqlIndexSource,
 } from "./introspection.ts";
 export { createIntrospection } from "./introspection.ts";

@@ -9,18 +9,18 @@ import { encodeInvocationIds, type LostWaits } from "#runtime/partition/lost-wai
 import type { RuleDocument, SchemaSnapshot } from "#runtime/schema/index";
 import type { KeySecrets } from "#security/encryption/index";
 import { type ClientView, WHOLE_VIEW } from "#security/permissions/view";
-import { limitSources } from "./limit-sources.ts";
-import { budgetOf } from "./process/memory-budget.ts";
-import { Places } from "./process/places.ts";
+import { restrictSources } from "./limit-sources.ts";
+import { memoryBudgetOf } from "./process/memory-budget.ts";
+import { RequestSlots } from "./process/places.ts";
 import { type Environment, QueryProcess } from "./process/query-process.ts";
-import { CANCELLED, notStarted, UNAVAILABLE } from "./process/refusals.ts";
-import { type Request, Supervisor } from "./process/supervisor.ts";
-import type { LookedUp } from "./queries/look-up.ts";
+import { CANCELLED, queueTimeoutError, UNAVAILABLE } from "./process/refusals.ts";
+import { QuerySupervisor, type SupervisedRequest } from "./process/supervisor.ts";
+import type { LookUpResult } from "./queries/look-up.ts";
 import { PageGate } from "./queries/page-gate.ts";
 import { type QueryAnswer, QueryHandle, type QueryHandleOptions } from "./queries/query-handle.ts";
 import {
   CONTENT_TYPES,
-  type FoundLost,
+  type LostInvocations,
   machineMs,
   type QueryFormat,
   type ToSqlIndex,
@@ -33,11 +33,11 @@ import type { TableSources } from "./table.ts";
 /** The default number of concurrent queries per client. */
 const QUERIES_MAX = 4;
 /** Extra query slots, which stay available to other clients when one client uses all of its own. */
-const SPARE_PLACES = 2;
+const SPARE_SLOTS = 2;
 /** Maximum number of queued queries per client. Further queries are refused with 429. */
 const QUEUE_MAX = 64;
 /** Maximum number of pending list queries per client. Further list queries are refused with 429. */
-const QUESTIONS_MAX = 64;
+const LIST_QUERIES_MAX = 64;
 /** The queue limits for all clients together are this multiple of the limits per client. */
 const CLIENTS_FACTOR = 4;
 /**
@@ -61,7 +61,7 @@ const STALL_TIMEOUT_MS = 5_000;
  * A query for `waits:lost` waits this long for the search, and then returns the search's progress
  * instead.
  */
-const SEARCH_PATIENCE_MS = 1_000;
+const SEARCH_TIMEOUT_MS = 1_000;
 /**
  * The delay between a node's start and building its SQL index, if the node was queried before the
  * restart.
@@ -70,7 +70,7 @@ const BEGIN_DELAY_MS = 10_000;
 /**
  * The interval for checking whether the node has enough invocations to build the index in advance.
  */
-const LOOK_MS = 30_000;
+const SIZE_CHECK_INTERVAL_MS = 30_000;
 /** The index is not built in advance while the event loop's utilization is above this. */
 const BUSY_SHARE = 0.5;
 /** The number of checks for stalled clients per stall timeout, while queries are waiting. */
@@ -149,7 +149,7 @@ export interface IntrospectionOptions {
 }
 
 /** The caller of a query. */
-export interface Asker {
+export interface QueryCaller {
   /**
    * Identifies the client, since clients share the query slots evenly. The default is the node
    * itself.
@@ -173,18 +173,18 @@ export interface Introspection {
    *
    * @throws QueryError when the statement is refused, or fails before its first row
    */
-  query(sql: string, format: QueryFormat, asker?: Asker): Promise<QueryAnswer>;
+  query(sql: string, format: QueryFormat, caller?: QueryCaller): Promise<QueryAnswer>;
   /**
    * Answers a list query of the console or the CLI about all invocations, in JSON.
    *
    * @throws QueryError
    */
-  ask(question: IndexQuery, asker?: Asker): Promise<Uint8Array>;
+  ask(query: IndexQuery, caller?: QueryCaller): Promise<Uint8Array>;
   /**
    * Answers a list query on a best-effort basis: resolves to undefined if it fails or times out.
    * Never starts building the index.
    */
-  glance(question: IndexQuery, patienceMs: number): Promise<Uint8Array | undefined>;
+  glance(query: IndexQuery, timeoutMs: number): Promise<Uint8Array | undefined>;
   /** Loads the engine ahead of an expected query. Does not start building the index. */
   prepare(): void;
   /**
@@ -206,7 +206,7 @@ export function createIntrospection(options: IntrospectionOptions): Introspectio
 }
 
 /** The data that a statement may show, and the sources from which it reads that data. */
-interface Shown {
+interface VisibleData {
   readonly view: ClientView;
   readonly sources: TableSources;
 }
@@ -214,20 +214,20 @@ interface Shown {
 class WorkerIntrospection implements Introspection {
   readonly #options: IntrospectionOptions;
   readonly #sources: TableSources;
-  readonly #places: Places;
+  readonly #slots: RequestSlots;
   readonly #gate = new PageGate();
   readonly #sqlIndex: SqlIndexLink | undefined;
-  readonly #supervisor: Supervisor;
+  readonly #supervisor: QuerySupervisor;
   #processCount = 0;
   #beginTimer: NodeJS.Timeout | undefined;
-  #lookTimer: NodeJS.Timeout | undefined;
+  #sizeCheckTimer: NodeJS.Timeout | undefined;
   #lookUpCount = 0;
   #isClosed = false;
 
   constructor(options: IntrospectionOptions) {
     this.#options = options;
     const { scanner, schema, rules, queriesMax = QUERIES_MAX } = options;
-    this.#places = new Places({ inAll: queriesMax + SPARE_PLACES, perClient: queriesMax });
+    this.#slots = new RequestSlots({ inAll: queriesMax + SPARE_SLOTS, perClient: queriesMax });
     this.#sources = { scanner, schema, rules };
     const { sqlIndex, logger } = options;
     const post = (message: ToSqlIndex): void => this.#supervisor.post(message);
@@ -239,14 +239,19 @@ class WorkerIntrospection implements Introspection {
       this.#beginTimer = setTimeout(() => this.#beginSqlIndex(), BEGIN_DELAY_MS).unref();
     } else this.#sqlIndex?.forget();
     if (sqlIndex?.isLarge !== undefined)
-      this.#watchSize(sqlIndex.isLarge, sqlIndex.lookMs ?? LOOK_MS);
+      this.#watchSize(sqlIndex.isLarge, sqlIndex.lookMs ?? SIZE_CHECK_INTERVAL_MS);
   }
 
-  #supervise(): Supervisor {
+  #supervise(): QuerySupervisor {
     const { serverVersion, logger, sqlIndex, isSecret = false } = this.#options;
     const { memoryBytesMax: engineBytes, idleTimeoutMs = IDLE_TIMEOUT_MS } = this.#options;
     const limitBytes = operatingSystem.memoryLimitBytes();
-    const budget = budgetOf({ engineBytes, indexBytes: sqlIndex?.bytesMax, isSecret, limitBytes });
+    const budget = memoryBudgetOf({
+      engineBytes,
+      indexBytes: sqlIndex?.bytesMax,
+      isSecret,
+      limitBytes,
+    });
     const { memoryBytesMax } = budget;
     const settings = {
       serverVersion,
@@ -256,8 +261,8 @@ class WorkerIntrospection implements Introspection {
       memoryRowsMax: sqlIndex?.memoryRowsMax ?? budget.memoryRowsMax,
       searchesPayloads: sqlIndex?.searchesPayloads !== false,
     };
-    return new Supervisor({
-      spawn: (told, mayResume) => {
+    return new QuerySupervisor({
+      spawn: (callbacks, mayResume) => {
         const url =
           this.#options.workerUrl ?? new URL("./queries/query-worker.ts", import.meta.url);
         const isReplacement = this.#processCount++ > 0 && mayResume;
@@ -265,7 +270,7 @@ class WorkerIntrospection implements Introspection {
           url,
           environment: this.#options.environment ?? {},
           settings: { ...settings, mayResume, isReplacement },
-          ...told,
+          ...callbacks,
         });
       },
       timeoutMs: this.#timeoutMs,
@@ -287,7 +292,7 @@ class WorkerIntrospection implements Introspection {
   /** Builds a large SQL index when the node is not busy, and keeps it even without queries. */
   #watchSize(isLarge: () => Promise<boolean>, lookMs: number): void {
     let before = performance.eventLoopUtilization();
-    this.#lookTimer = setInterval(async () => {
+    this.#sizeCheckTimer = setInterval(async () => {
       const now = performance.eventLoopUtilization();
       const { utilization } = performance.eventLoopUtilization(now, before);
       before = now;
@@ -299,9 +304,12 @@ class WorkerIntrospection implements Introspection {
     }, lookMs).unref();
   }
 
-  async query(sql: string, format: QueryFormat, asker: Asker = {}): Promise<QueryAnswer> {
-    const { client = NODE, view = WHOLE_VIEW, signal } = asker;
-    const sources = { ...limitSources(this.#sources, view.limits), revealsSecrets: view.seesAudit };
+  async query(sql: string, format: QueryFormat, caller: QueryCaller = {}): Promise<QueryAnswer> {
+    const { client = NODE, view = WHOLE_VIEW, signal } = caller;
+    const sources = {
+      ...restrictSources(this.#sources, view.limits),
+      revealsSecrets: view.seesAudit,
+    };
     const shown = { view, sources };
     const { statement, pieces } = await this.#lookUp(sql, format, shown);
     if (pieces === undefined) return this.#run({ client, statement, format, ...shown }, signal);
@@ -309,13 +317,13 @@ class WorkerIntrospection implements Introspection {
     return { contentType: CONTENT_TYPES[format], chunks: each([whole]), whole };
   }
 
-  async #lookUp(sql: string, format: QueryFormat, shown: Shown): Promise<LookedUp> {
+  async #lookUp(sql: string, format: QueryFormat, shown: VisibleData): Promise<LookUpResult> {
     if (this.#isClosed || this.#lookUpCount >= LOOK_UPS_MAX) return { statement: sql };
     this.#lookUpCount++;
     try {
       const { lookUp } = await import("./queries/look-up.ts");
-      const facts = { serverVersion: this.#options.serverVersion };
-      return await lookUp(sql, format, { facts, ...shown });
+      const tableContext = { serverVersion: this.#options.serverVersion };
+      return await lookUp(sql, format, { tableContext, ...shown });
     } catch (error) {
       if (error instanceof QueryError) throw error;
       // Leave the statement to the query process, which hits the same failure and reports it
@@ -327,25 +335,25 @@ class WorkerIntrospection implements Introspection {
   }
 
   async #run(
-    asked: Shown & Pick<QueryHandleOptions, "client" | "statement" | "format">,
+    params: VisibleData & Pick<QueryHandleOptions, "client" | "statement" | "format">,
     signal: AbortSignal | undefined,
   ): Promise<QueryAnswer> {
     if (this.#isClosed) throw UNAVAILABLE;
-    const endPlace = await this.#takePlace(asked.client, signal);
+    const freeSlot = await this.#acquireSlot(params.client, signal);
     const handle: QueryHandle = new QueryHandle({
-      ...asked,
-      facts: { serverVersion: this.#options.serverVersion },
+      ...params,
+      tableContext: { serverVersion: this.#options.serverVersion },
       rowsMax: this.#options.rowsMax ?? ROWS_MAX,
       gate: this.#gate,
       onLeft: () => this.#supervisor.cancel(handle, CANCELLED),
-      onGone: endPlace,
+      onGone: freeSlot,
     });
-    this.#hand(handle, signal);
+    this.#dispatch(handle, signal);
     return handle.answer();
   }
 
   /** Passes a request to the query process. The request is cancelled if its client disconnects. */
-  #hand(request: Request, signal: AbortSignal | undefined): void {
+  #dispatch(request: SupervisedRequest, signal: AbortSignal | undefined): void {
     if (this.#isClosed || signal?.aborted) {
       request.fail(this.#isClosed ? UNAVAILABLE : CANCELLED);
       request.onGone();
@@ -354,28 +362,34 @@ class WorkerIntrospection implements Introspection {
     this.#supervisor.run(request, signal);
   }
 
-  async ask(question: IndexQuery, asker: Asker = {}): Promise<Uint8Array> {
+  async ask(query: IndexQuery, caller: QueryCaller = {}): Promise<Uint8Array> {
     if (this.#isClosed || this.#sqlIndex === undefined) throw UNAVAILABLE;
-    const { client = NODE, view, signal } = asker;
-    const askedAtMs = machineMs();
-    const lost = isAboutLost(question) ? await this.#findLost() : undefined;
+    const { client = NODE, view, signal } = caller;
+    const requestedAtMs = machineMs();
+    const lost = isAboutLost(query) ? await this.#findLost() : undefined;
     const waiting = this.#supervisor.requests("question");
     if (
       isTooMany(
         waiting.filter((each) => each.client === client).length,
         waiting.length,
-        QUESTIONS_MAX,
+        LIST_QUERIES_MAX,
       )
     ) {
       throw new QueryError("TOO_MANY_REQUESTS", "Too many ask for lists of invocations");
     }
     const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>();
-    const asked = { question, client, limits: view?.limits, askedAtMs, lost };
-    const request: Request = {
+    const params = {
+      question: query,
+      client,
+      limits: view?.limits,
+      askedAtMs: requestedAtMs,
+      lost,
+    };
+    const request: SupervisedRequest = {
       kind: "question",
       client,
       isRepeatable: true,
-      start: (queryId, post) => post({ kind: "question", queryId, ...asked }),
+      start: (queryId, post) => post({ kind: "question", queryId, ...params }),
       accept(message) {
         if (message.kind === "answer") resolve(message.bytes);
         if (message.kind !== "failed") return;
@@ -384,22 +398,22 @@ class WorkerIntrospection implements Introspection {
       fail: reject,
       onGone: () => undefined,
     };
-    this.#hand(request, signal);
+    this.#dispatch(request, signal);
     return promise;
   }
 
-  async #findLost(): Promise<FoundLost> {
+  async #findLost(): Promise<LostInvocations> {
     const { lostWaits } = this.#options;
     if (lostWaits === undefined) return { ids: new Uint8Array(0), part: 1 };
-    const { ids, part } = await lostWaits.find(sleep(backgroundScheduler, SEARCH_PATIENCE_MS));
+    const { ids, part } = await lostWaits.find(sleep(backgroundScheduler, SEARCH_TIMEOUT_MS));
     return { ids: encodeInvocationIds(ids), part };
   }
 
-  async glance(question: IndexQuery, patienceMs: number): Promise<Uint8Array | undefined> {
+  async glance(query: IndexQuery, timeoutMs: number): Promise<Uint8Array | undefined> {
     if (this.#sqlIndex?.isFollowing !== true) return undefined;
     if (this.#supervisor.requests("question").length >= GLANCES_MAX) return undefined;
-    const answer = this.ask(question).catch(() => undefined);
-    return withTimeout(backgroundScheduler, patienceMs, answer);
+    const answer = this.ask(query).catch(() => undefined);
+    return withTimeout(backgroundScheduler, timeoutMs, answer);
   }
 
   prepare(): void {
@@ -416,7 +430,7 @@ class WorkerIntrospection implements Introspection {
     if (this.#isClosed) return;
     this.#isClosed = true;
     clearTimeout(this.#beginTimer);
-    clearInterval(this.#lookTimer);
+    clearInterval(this.#sizeCheckTimer);
     // Waiting queries now get a slot, and then fail because introspection is closed.
     await this.#supervisor.stop();
   }
@@ -427,9 +441,9 @@ class WorkerIntrospection implements Introspection {
 
   held(): Readonly<Record<string, number>> {
     return {
-      queries: this.#places.runningCount,
+      queries: this.#slots.runningCount,
       openQueries: this.#supervisor.requests("statement").length,
-      waitingQueries: this.#places.waitingCount,
+      waitingQueries: this.#slots.waitingCount,
       lookUps: this.#lookUpCount,
       questions: this.#supervisor.requests("question").length,
     };
@@ -439,10 +453,10 @@ class WorkerIntrospection implements Introspection {
    * Waits for a query slot, and returns the function that frees it. Refuses the query if the queue
    * is full.
    */
-  async #takePlace(client: string, signal: AbortSignal | undefined): Promise<() => void> {
-    const places = this.#places;
-    if (!places.isFullFor(client)) return places.take(client);
-    if (isTooMany(places.countWaiting(client), places.waitingCount, QUEUE_MAX)) {
+  async #acquireSlot(client: string, signal: AbortSignal | undefined): Promise<() => void> {
+    const slots = this.#slots;
+    if (!slots.isFullFor(client)) return slots.take(client);
+    if (isTooMany(slots.countWaiting(client), slots.waitingCount, QUEUE_MAX)) {
       throw new QueryError("TOO_MANY_REQUESTS", "Rate limited");
     }
     const stallMs = this.#options.stallTimeoutMs ?? STALL_TIMEOUT_MS;
@@ -455,9 +469,9 @@ class WorkerIntrospection implements Introspection {
     const late = new AbortController();
     const lateTimer = setTimeout(() => late.abort(), 2 * this.#timeoutMs);
     try {
-      return await places.take(client, AbortSignal.any([late.signal, ...(signal ? [signal] : [])]));
+      return await slots.take(client, AbortSignal.any([late.signal, ...(signal ? [signal] : [])]));
     } catch {
-      throw late.signal.aborted ? notStarted(this.#timeoutMs) : CANCELLED;
+      throw late.signal.aborted ? queueTimeoutError(this.#timeoutMs) : CANCELLED;
     } finally {
       clearInterval(timer);
       clearTimeout(lateTimer);
@@ -469,9 +483,9 @@ function isTooMany(ofClient: number, ofAll: number, most: number): boolean {
   return ofClient >= most || ofAll >= CLIENTS_FACTOR * most;
 }
 
-function isAboutLost(question: IndexQuery): boolean {
-  if (!("terms" in question)) return false;
-  return question.terms.some((term) => term.field === "waits" && term.values.includes("lost"));
+function isAboutLost(query: IndexQuery): boolean {
+  if (!("terms" in query)) return false;
+  return query.terms.some((term) => term.field === "waits" && term.values.includes("lost"));
 }
 
 async function* each(pieces: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {

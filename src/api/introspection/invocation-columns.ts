@@ -10,15 +10,15 @@ import type { InvocationRow } from "#runtime/partition/index";
 import { formatAttemptFailure, formatFailure } from "./failure-text.ts";
 import { errorOf, holdsKey, problemOf } from "./lists/problem.ts";
 import {
-  CAUSES,
-  causeOf,
   ENTRY_STATUSES,
   entryStatusOf,
+  QUEUE_STAGES,
   queueIdSql,
-  STAGES,
   stageOf,
+  WAIT_CAUSES,
+  waitCauseOf,
 } from "./queue-facts.ts";
-import type { Cell, Column, ColumnType, TableFacts } from "./table.ts";
+import type { Cell, Column, ColumnType, TableContext } from "./table.ts";
 
 /** The names of service types in the tables. */
 export const SERVICE_TYPES = {
@@ -47,7 +47,7 @@ const STORED_STATUSES = {
 export type InvocationColumn = readonly [
   type: ColumnType,
   description: string,
-  value: (row: InvocationRow, facts: TableFacts) => Cell,
+  value: (row: InvocationRow, context: TableContext) => Cell,
   /**
    * All possible values, if they are few. Such a column is a hundred times faster to count and to
    * filter.
@@ -61,9 +61,10 @@ export type InvocationColumn = readonly [
 ];
 
 /** The value function for columns that are always null. */
-export const nothing = (): undefined => undefined;
+export const alwaysNull = (): undefined => undefined;
 /** The value function for columns that show the server's version. */
-export const serverVersion = (_row: unknown, facts: TableFacts): string => facts.serverVersion;
+export const serverVersion = (_row: unknown, context: TableContext): string =>
+  context.serverVersion;
 
 /**
  * All columns of an invocation, by name. Each table picks some of them, and the SQL index has all.
@@ -92,9 +93,9 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
   ],
   queue_number: ["uint64", "Number in the id of its queue", queueNumberOf],
   sequence_number: ["uint64", "Position in the log where it was created", (row) => row.incarnation],
-  stage: ["text", STAGES.join(", "), stageOf, STAGES],
+  stage: ["text", QUEUE_STAGES.join(", "), stageOf, QUEUE_STAGES],
   entry_status: ["text", ENTRY_STATUSES.join(", "), entryStatusOf, ENTRY_STATUSES],
-  cause: ["text", "What it waits for, or has waited for", causeOf, CAUSES],
+  cause: ["text", "What it waits for, or has waited for", waitCauseOf, WAIT_CAUSES],
   target: [
     "text",
     "Service, key and handler, as service/key/handler",
@@ -231,9 +232,9 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
     (row) => row.attempt?.lastFailure?.documentedCode,
   ],
   // Only protocol versions that are no longer supported filled these columns.
-  last_failure_related_entry_index: ["uint64", "Always null", nothing],
-  last_failure_related_entry_name: ["text", "Always null", nothing],
-  last_failure_related_entry_type: ["text", "Always null", nothing],
+  last_failure_related_entry_index: ["uint64", "Always null", alwaysNull],
+  last_failure_related_entry_name: ["text", "Always null", alwaysNull],
+  last_failure_related_entry_type: ["text", "Always null", alwaysNull],
   last_failure_related_command_index: [
     "uint64",
     "Step at which it failed",

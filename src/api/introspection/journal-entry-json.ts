@@ -13,7 +13,7 @@ import {
 } from "#core/model/index";
 import type { AttachTarget, CallRequest } from "#core/service-protocol/index";
 import type { CallTargets } from "./call-targets.ts";
-import { type JsonWriter, type Literal, literalOf } from "./results/json-writer.ts";
+import { type JsonLiteral, type JsonWriter, literalOf } from "./results/json-writer.ts";
 
 /** The information that an entry's JSON needs, apart from the entry's own bytes. */
 export interface EntryContext {
@@ -51,7 +51,7 @@ export function isCall(type: number): boolean {
   return type === COMMAND_TYPES.call || type === COMMAND_TYPES.oneWayCall;
 }
 
-const heads = new Map<number, { readonly whole: Literal; readonly lite: Literal }>();
+const heads = new Map<number, { readonly whole: JsonLiteral; readonly lite: JsonLiteral }>();
 
 /** Returns the cached JSON prefixes for a type of command or completion. */
 function headsOf(type: number) {

@@ -21,7 +21,7 @@ import type { TableSources } from "./table.ts";
 /** Maximum number of invocations whose visibility a scan caches. */
 const KNOWN_MAX = 10_000;
 
-export function limitSources(
+export function restrictSources(
   sources: TableSources,
   limits: TokenRestrictions | undefined,
 ): TableSources {
@@ -35,12 +35,12 @@ export function limitSources(
 }
 
 function limitRules(
-  book: RuleDocument,
+  ruleList: RuleDocument,
   limits: TokenRestrictions,
   isShared: IsSharedLimit,
 ): RuleDocument {
-  const rules = book.rules.filter(({ pattern }) => seesRule(limits, pattern, isShared));
-  return { ...book, rules: rules.map((rule) => ({ ...rule, written: undefined })) };
+  const rules = ruleList.rules.filter(({ pattern }) => seesRule(limits, pattern, isShared));
+  return { ...ruleList, rules: rules.map((rule) => ({ ...rule, written: undefined })) };
 }
 
 /** Returns a scanner that reads only the key ranges of these scopes. */
@@ -84,7 +84,8 @@ function limitScanner(
   const byInvocation = <Row>(
     pages: AsyncIterable<readonly Row[]>,
     idOf: (row: Row) => InvocationId,
-  ): AsyncIterable<readonly Row[]> => ofInvocations(pages, idOf, new Known(scanner, within));
+  ): AsyncIterable<readonly Row[]> =>
+    ofInvocations(pages, idOf, new VisibilityCache(scanner, within));
   return {
     invocations: (filter) => filtered(scanner.invocations(filter), ({ target }) => within(target)),
     journal: (filter) =>
@@ -140,7 +141,7 @@ async function* filtered<Row>(
 async function* ofInvocations<Row>(
   pages: AsyncIterable<readonly Row[]>,
   idOf: (row: Row) => InvocationId,
-  known: Known,
+  known: VisibilityCache,
 ): AsyncGenerator<readonly Row[]> {
   for await (const page of pages) {
     const ids = page.map(idOf);
@@ -150,7 +151,7 @@ async function* ofInvocations<Row>(
 }
 
 /** Looks up and caches which invocations a restricted token may see. */
-class Known {
+class VisibilityCache {
   readonly #scanner: PartitionScanner;
   readonly #isWithin: (belongings: RestrictedTarget) => boolean;
   #known = new Map<InvocationId, boolean>();

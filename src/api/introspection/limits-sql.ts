@@ -1,6 +1,6 @@
 import type { AccessPatterns } from "#core/model/role-names";
 import type { TokenRestrictions } from "#security/permissions/limits";
-import { fitsSql } from "./pattern-sql.ts";
+import { matchesPatternSql } from "./pattern-sql.ts";
 
 /** The columns of the index to which a token's restrictions apply. */
 const COLUMNS = {
@@ -13,15 +13,17 @@ const COLUMNS = {
  * Returns an SQL condition for the index rows that a token may see, or undefined if it may see all
  * rows.
  */
-export function withinSql(limits: TokenRestrictions | undefined): string | undefined {
+export function restrictionsSql(limits: TokenRestrictions | undefined): string | undefined {
   const kinds = Object.entries(COLUMNS) as [keyof AccessPatterns, string][];
   const conditions = kinds.flatMap(([kind, column]) => {
     const patterns = limits?.[kind];
     if (patterns === undefined) return [];
-    const fits = patterns.map((pattern) => fitsSql(`coalesce(${column}, '')`, pattern.split("*")));
+    const fits = patterns.map((pattern) =>
+      matchesPatternSql(`coalesce(${column}, '')`, pattern.split("*")),
+    );
     return [`(${fits.join(" OR ") || "false"})`];
   });
-  const choices = limits?.anyOf?.map((each) => `(${withinSql(each) ?? "true"})`);
+  const choices = limits?.anyOf?.map((each) => `(${restrictionsSql(each) ?? "true"})`);
   if (choices !== undefined) conditions.push(`(${choices.join(" OR ") || "false"})`);
   return conditions.length === 0 ? undefined : conditions.join(" AND ");
 }

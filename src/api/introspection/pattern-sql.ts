@@ -10,7 +10,11 @@ import { quote } from "./engine/query-engine.ts";
  *
  * @param constant turns a string from the pattern into SQL
  */
-export function fitsSql(text: string, parts: readonly string[], constant = quote): string {
+export function matchesPatternSql(
+  text: string,
+  parts: readonly string[],
+  constant = quote,
+): string {
   const [first = "", ...others] = parts;
   const last = others.pop();
   if (last === undefined) return `${text} = ${constant(first)}`;

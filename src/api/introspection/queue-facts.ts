@@ -15,9 +15,9 @@ export function queueIdSql(id: string, number: string): string {
   return `'vq_1' || substr(${id}, ${keyStart + 1}, ${keyEnd - keyStart}) || ${digits}`;
 }
 
-export const STAGES = ["inbox", "running", "suspended", "paused", "finished"] as const;
+export const QUEUE_STAGES = ["inbox", "running", "suspended", "paused", "finished"] as const;
 
-export function stageOf({ status }: InvocationRow): (typeof STAGES)[number] {
+export function stageOf({ status }: InvocationRow): (typeof QUEUE_STAGES)[number] {
   switch (status) {
     case "pending":
     case "scheduled":
@@ -47,13 +47,13 @@ export function entryStatusOf(row: InvocationRow): string {
   return completionFailure.message === "killed" ? "killed" : "cancelled";
 }
 
-export const CAUSES = ["lock", "limit", "slot", "group"] as const;
+export const WAIT_CAUSES = ["lock", "limit", "slot", "group"] as const;
 
 /**
  * Returns the reason why an invocation waits. For a started invocation, returns the reason why
  * similar invocations would wait.
  */
-export function causeOf(row: InvocationRow): (typeof CAUSES)[number] | undefined {
+export function waitCauseOf(row: InvocationRow): (typeof WAIT_CAUSES)[number] | undefined {
   if (row.status === "scheduled") return undefined;
   // Without a scope or a ticket no limit applies, so the invocation must be waiting because its
   // queue is paused.

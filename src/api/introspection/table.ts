@@ -36,13 +36,13 @@ export interface Column<Row> {
   /** The description for users, without a final period. */
   readonly description: string;
   readonly isNullable?: false;
-  readonly value: (row: Row, facts: TableFacts) => Cell;
+  readonly value: (row: Row, context: TableContext) => Cell;
   /** The column's name in `INVOCATION_COLUMNS`, if it is defined there. */
   readonly source?: string;
 }
 
 /** The inputs of a column's value, apart from the row. */
-export interface TableFacts {
+export interface TableContext {
   /** Version of the server, as `created_using_restate_version` prints it. */
   readonly serverVersion: string;
   /**
@@ -80,7 +80,7 @@ export function isWholeKey({ service, serviceKey }: ScanFilter): boolean {
 }
 
 /** Defines a table as a query over another table. */
-export interface Derivation {
+export interface TableDerivation {
   readonly source: AnyTable;
   /** True if the query also reads `sys_rules` and `stet_paused_queues`. */
   readonly needsRules: boolean;
@@ -131,7 +131,7 @@ export interface Table<Row, Scanned = Row> {
    * Set if the engine derives the rows from another table. The table's own columns then have no
    * values.
    */
-  readonly derived?: Derivation;
+  readonly derived?: TableDerivation;
   /** Returns pages of rows, which are read as they are consumed. */
   readonly scan: (
     sources: TableSources,
@@ -160,7 +160,7 @@ type ShownField<Row> = {
 export type ColumnLine<Row> = readonly [
   head: `${ColumnType} ${string}`,
   description: string,
-  value?: ShownField<Row> | ((row: Row, facts: TableFacts) => Cell),
+  value?: ShownField<Row> | ((row: Row, context: TableContext) => Cell),
 ];
 
 /** The value of columns that are always null. */

@@ -10,7 +10,7 @@ import { TABLES } from "./catalogue.ts";
  * The summary of a statement. It has only names from the catalogue, and identifiers that Stet
  * stores unencrypted anyway.
  */
-export interface WhatIsRead {
+export interface StatementAuditSummary {
   readonly tables: readonly string[];
   /** The mentioned columns of these tables, with `*` and payload columns first. */
   readonly columns: readonly string[];
@@ -44,7 +44,7 @@ const COMPARED = new RegExp(
  * tables, but no way of writing the statement can hide a table, and the statement need not be
  * valid.
  */
-export async function whatIsRead(sql: string): Promise<WhatIsRead> {
+export async function summarizeForAudit(sql: string): Promise<StatementAuditSummary> {
   const words = new Set<string>();
   const names: string[] = [];
   for (let start = 0; start < sql.length; start += PIECE_LENGTH) {

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { Discover, Post } from "#api/admin/index";
+import type { Discover, PostToDeployment } from "#api/admin/index";
 import type { EventService } from "#connectors/events/index";
 import { OBJECTS_SERVICE } from "#core/model/index";
 import { outboundOptions } from "#platform/config/outbound-options";
@@ -29,7 +29,7 @@ import { LambdaFunctions } from "./lambda.ts";
 export class Deployments {
   readonly invoker: NodeInvoker;
   readonly discover: Discover;
-  readonly post: Post;
+  readonly post: PostToDeployment;
   /** The deployments whose handlers have dialled in. */
   readonly dialIns = new DialIns();
   /** This node's counts of outcomes for each side of the running releases. */

@@ -1,6 +1,6 @@
 import { promisify } from "node:util";
 import { brotliDecompress, gunzip, inflate, zstdDecompress } from "node:zlib";
-import type { Discover, DiscoverResponse, Post } from "#api/admin/index";
+import type { Discover, DiscoverResponse, PostToDeployment } from "#api/admin/index";
 import type { Scheduler } from "#base/clock";
 import { DISCOVERY_PATH } from "#core/service-protocol/index";
 import {
@@ -37,7 +37,7 @@ export function discoverThrough(connect: Connect, options: DiscoveryOptions): Di
  * Returns a function that sends POST requests to deployments. The requests of a `series` share one
  * transport; any other gets a new transport.
  */
-export function postThrough(connect: Connect, options: DiscoveryOptions): Post {
+export function postThrough(connect: Connect, options: DiscoveryOptions): PostToDeployment {
   const shared = new WeakMap<AbortSignal, Transport>();
   return async (request) => {
     const { series } = request;
@@ -55,7 +55,7 @@ export function postThrough(connect: Connect, options: DiscoveryOptions): Post {
 export type Place = Omit<Parameters<Discover>[0], "headers" | "secretUri">;
 
 type Connect = (place: Place) => Transport;
-type Question = Omit<Parameters<Post>[0], "body"> & {
+type Question = Omit<Parameters<PostToDeployment>[0], "body"> & {
   readonly method: "GET" | "POST";
   readonly body?: Uint8Array;
 };

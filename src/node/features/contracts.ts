@@ -1,4 +1,4 @@
-import { registerCommands } from "#api/contracts/commands";
+import { registerContractCommands } from "#api/contracts/commands";
 import { ContractFolder } from "#api/contracts/contract-folder";
 import { ContractRegistry, ContractService } from "#api/contracts/index";
 import type { NodeParts } from "../feature.ts";
@@ -18,7 +18,7 @@ export async function openContracts(parts: NodeParts) {
   });
   const schema = () => parts.registry.view();
   const contracts = new ContractService({ contracts: registry, schema, clock });
-  registerCommands(parts.cluster.calls, contracts);
+  registerContractCommands(parts.cluster.calls, contracts);
   const path = parts.configuration.ingress.contractsFolder;
   const folder =
     path === undefined ? undefined : new ContractFolder({ path, contracts, scheduler, logger });

@@ -34,7 +34,7 @@ export function openLimits(parts: NodeParts) {
         levels: () => scanLevels(host),
         history: () => watch.history(),
         stalls: () => stalls.all(),
-        homes: host,
+        coordinators: host,
       },
     },
     inspectors: {

@@ -1,6 +1,6 @@
 /** Creates the admin API, for the admin port or for a test. */
 import { fileURLToPath } from "node:url";
-import type { Admin, AskService, Peers } from "#api/admin/index";
+import type { Admin, CallNodeService, OperationPeers } from "#api/admin/index";
 import { createCaller, openApiOf } from "#api/ingress/index";
 import type { Introspection } from "#api/introspection/index";
 import { sleep } from "#async/sleep";
@@ -48,7 +48,7 @@ export async function openAdmin(
   const { discover, post } = parts.deployments;
   const [{ createAdmin, createInspectors }] = await loadAdmin();
   const inspectors = createInspectors(world.clock, () => registry.view(), traceFinder(parts), {
-    homes: host,
+    coordinators: host,
     isHeld: (service) => parts.released()?.has(service) === false,
   });
   for (const [name, inspector] of inspectors) host.addInspector(name, inspector);
@@ -113,7 +113,7 @@ export async function openAdmin(
 }
 
 /** Lets the admin API send requests to the admin APIs of other nodes. */
-function peersOf({ membership, transport }: Cluster): Peers {
+function peersOf({ membership, transport }: Cluster): OperationPeers {
   return {
     nodeId: membership.self.nodeId,
     nodeIds: () => membership.nodes().map(({ nodeId }) => nodeId),
@@ -123,7 +123,7 @@ function peersOf({ membership, transport }: Cluster): Peers {
 }
 
 /** Lets the admin API call a service on any node, as the CLI does. The default is this node. */
-function askServicesOf({ membership, transport }: Cluster): AskService {
+function askServicesOf({ membership, transport }: Cluster): CallNodeService {
   return (service, question, { node = membership.self.nodeId, ...options }) =>
     transport.call({ nodeId: node, service }, question, options);
 }

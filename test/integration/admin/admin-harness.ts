@@ -4,7 +4,7 @@ import {
   type Admin,
   createAdmin,
   type DiscoverResponse,
-  type Post,
+  type PostToDeployment,
   type QueryRunner,
 } from "#api/admin/index";
 import { ContractRegistry, ContractService } from "#api/contracts/index";
@@ -40,7 +40,7 @@ const NO_IMPORTS = {
   digests: refuseImport,
 };
 
-type PostRequest = Parameters<Post>[0];
+type PostRequest = Parameters<PostToDeployment>[0];
 
 /** Only who adds such a document knows its name. */
 const DEPLOYMENT_PREFIX = "schema/deployments/";
@@ -280,7 +280,7 @@ export async function startAdmin(
       async *levels() {},
       history: async () => [],
       stalls: async () => [],
-      homes: undefined as never,
+      coordinators: undefined as never,
     },
     awaitLimits: async () => options.rules?.behind ?? [],
     documents,

@@ -5,7 +5,7 @@ import { connect as connectHttp2, createServer as createHttp2Server } from "node
 import type { AddressInfo, Server } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { AdminError } from "#api/admin/admin-error";
-import { BodyRoom } from "#api/admin/body-size";
+import { BodyBudget } from "#api/admin/body-size";
 import { readBody } from "#api/admin/exchange";
 import type { HttpRequest } from "#platform/listener/http-server";
 
@@ -21,7 +21,7 @@ async function start(
   const body = Promise.withResolvers<Uint8Array>();
   const arrived = Promise.withResolvers<void>();
   const server = create((request) => {
-    const hold = new BodyRoom(0).hold();
+    const hold = new BodyBudget(0).hold();
     readBody(request, { bytesMax: 1_024, hold, takesTurns: true }).then(body.resolve, body.reject);
     request.once("data", () => arrived.resolve());
   });

@@ -3,7 +3,7 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } f
 import { createServer } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
 import { Http2Server } from "#api/ingress/http2/http2-server";
-import { type Http2Waits, NodeHttp2Server } from "#api/ingress/transport/node-http2-server";
+import { type Http2Timeouts, NodeHttp2Server } from "#api/ingress/transport/node-http2-server";
 import { ByteBudget } from "#async/byte-budget";
 import type { ServerExchange } from "#platform/listener/server-exchange";
 import { FAKE_CLOCK, LOCAL_CLIENT } from "../../unit/api/ingress/support.ts";
@@ -17,7 +17,7 @@ const LARGE = Buffer.alloc(1_000_000, "a");
 
 async function start(
   kind: "own" | "node",
-  waits: Partial<Http2Waits>,
+  waits: Partial<Http2Timeouts>,
   onExchange: (exchange: ServerExchange) => void,
   { settings = {}, answersBytesMax = 2_000_000_000 } = {},
 ): Promise<ClientHttp2Session> {

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import type { EngineConnection } from "#api/introspection/engine/engine-connection";
 import { QueryEngine } from "#api/introspection/engine/query-engine";
-import { KeptRows } from "#api/introspection/lists/kept-rows";
+import { RowCache } from "#api/introspection/lists/kept-rows";
 import { type RowSource, timeAt } from "#api/introspection/lists/row-source";
-import { readMinutes, spread, stepsUntil } from "#api/introspection/lists/timeline";
+import { bucketsUntil, readMinutes, sumByBucket } from "#api/introspection/lists/timeline";
 import { sqlIndexPaths, withCompanions } from "#api/introspection/sql-index/index-paths";
 import { SQL_INDEX_TABLE } from "#api/introspection/sql-index/index-store";
 import { RowAppender } from "#api/introspection/sql-index/row-appender";
@@ -92,7 +92,7 @@ async function openIndex(): Promise<SqlIndex> {
   const index: SqlIndex = new SqlIndex({
     engine: async () => engine,
     paths: sqlIndexPaths(folder),
-    facts: { serverVersion: "1" },
+    tableContext: { serverVersion: "1" },
     bytesMax: 96 * MIB,
     isQuerying: () => false,
     keepsPayloads: false,
@@ -154,7 +154,7 @@ test("a busy node counts only those parts of the last minutes again that have ch
   const index = await openIndex();
   await connection.run(`INSERT INTO ${SQL_INDEX_TABLE} (completed_at)
     SELECT ${timeAt(MINUTE_START_MS)} + to_milliseconds(range) FROM range(-60000, 50000, 5)`);
-  const kept = new KeptRows();
+  const kept = new RowCache();
   const read = vi.fn((sql: string) => connection.readRows(sql));
   const source: RowSource = {
     table: SQL_INDEX_TABLE,
@@ -163,8 +163,8 @@ test("a busy node counts only those parts of the last minutes again that have ch
     readAfter: (what, name, sql) => kept.whileSame(name, { sql, read }, index.markOf(what)),
     recall: (_name, sql) => connection.readRows(sql),
   };
-  const hour = stepsUntil(Date.now());
-  const count = async () => spread(await readMinutes(source, hour), hour).slice(-2);
+  const hour = bucketsUntil(Date.now());
+  const count = async () => sumByBucket(await readMinutes(source, hour), hour).slice(-2);
   expect(await count()).toEqual([12_000, 10_000]);
 
   await change(index, "new", MINUTE_START_MS - 1);

@@ -37,7 +37,7 @@ async function find(words: string): Promise<number[][]> {
   const filter = parseFilter(words);
   if (!filter.ok) throw new Error(filter.problem);
   const own = await engine.connect();
-  const found = await new PayloadSearch(own).find(filter.terms, table.place);
+  const found = await new PayloadSearch(own).find(filter.terms, table.position);
   const keys: number[][] = [];
   for (const sql of found.values()) {
     keys.push((await own.read(`FROM (${sql}) ORDER BY 1`)).map(([key]) => Number(key)));
@@ -107,7 +107,7 @@ test("a signature goes when little is left of its block, and the rest is still f
 });
 
 test("signatures go with payloads that are replaced", async () => {
-  await table.removeUpTo(table.place.batch, "SELECT payload_key FROM mirror.payload");
+  await table.removeUpTo(table.position.batch, "SELECT payload_key FROM mirror.payload");
   await table.sweep();
 
   expect(await blocksWithout("nowhere")).toEqual([]);

@@ -7,7 +7,7 @@ export const VIEWS_MAX = 500;
 export const KNOWN_CAUSES_MAX = 500;
 
 /** Stores the saved views and the known failure causes that all operators of a cluster share. */
-export class Board {
+export class OperatorBoard {
   readonly #clock: Clock;
   readonly #views: SharedList<SavedView>;
   readonly #known: SharedList<KnownCause>;
@@ -34,7 +34,7 @@ export class Board {
         throw new ServerError("VIEW_EXISTS", `There is already a view named '${view.name}'`);
       }
       const others = views.filter((each) => each !== old);
-      requireRoom(others, VIEWS_MAX, "saved views");
+      requireCapacity(others, VIEWS_MAX, "saved views");
       return [...others, view].sort((left, right) => left.name.localeCompare(right.name, "en"));
     });
   }
@@ -59,7 +59,7 @@ export class Board {
   markKnown(cause: KnownCause): Promise<void> {
     return this.#known.change((causes) => {
       const others = this.#unexpired(causes).filter((it) => it.fingerprint !== cause.fingerprint);
-      requireRoom(others, KNOWN_CAUSES_MAX, "known causes");
+      requireCapacity(others, KNOWN_CAUSES_MAX, "known causes");
       return [...others, cause];
     });
   }
@@ -83,7 +83,7 @@ export class Board {
   }
 }
 
-function requireRoom(entries: readonly unknown[], countMax: number, what: string): void {
+function requireCapacity(entries: readonly unknown[], countMax: number, what: string): void {
   if (entries.length < countMax) return;
   throw new ServerError("BOARD_FULL", `There are ${countMax} ${what} already; delete some`);
 }

@@ -50,9 +50,9 @@ export class SharedList<Entry> {
         },
       },
       onChange: ({ entries }) => {
-        const isNews = entries.length > 0 || this.#entries.length > 0;
+        const mayHaveChanged = entries.length > 0 || this.#entries.length > 0;
         this.#entries = entries;
-        if (isNews) options.onChange();
+        if (mayHaveChanged) options.onChange();
       },
     });
   }

@@ -7,7 +7,7 @@ import { decodeJson } from "#base/json-bytes";
 import type { InvocationView } from "#core/api-types/views";
 import type { InvocationId } from "#core/model/index";
 import type { PartitionInspection } from "#runtime/partition/index";
-import { ask } from "../views/inspectors.ts";
+import { queryPartition } from "../views/inspectors.ts";
 
 const CONCURRENCY_MAX = 32;
 
@@ -18,8 +18,8 @@ export async function findRunAmong(
   ids: ReadonlySet<string>,
 ): Promise<string | undefined> {
   if (ids.size < 2) return undefined;
-  const question = { partitionId: inspection.partitionOf(id), id };
-  const view = await ask(inspection, "console.invocation", question);
+  const request = { partitionId: inspection.partitionOf(id), id };
+  const view = await queryPartition(inspection, "console.invocation", request);
   const runId = view && decodeJson<InvocationView>(view).answered_by;
   return runId && ids.has(runId) ? runId : undefined;
 }

@@ -12,7 +12,7 @@ import { AdminError } from "../admin-error.ts";
 import type { QueryRunner } from "../admin-services.ts";
 
 /** A page of invocation ids, oldest first. */
-export interface Page {
+export interface InvocationIdPage {
   readonly ids: readonly InvocationId[];
   /** The cursor of the next page, or `undefined` on the last page. */
   readonly next: string | undefined;
@@ -45,19 +45,22 @@ export class InvocationFinder {
    * outcome.
    */
   async groups(terms: readonly FilterTerm[]): Promise<readonly InvocationGroup[]> {
-    const question = { kind: "groups", terms, onlyRuns: this.#onlyRuns } as const;
-    const answer = await this.#index.ask(question, { signal: this.#client });
+    const query = { kind: "groups", terms, onlyRuns: this.#onlyRuns } as const;
+    const answer = await this.#index.ask(query, { signal: this.#client });
     const { indexing, groups } = decodeJson<InvocationGroups>(answer);
     requireWhole(indexing);
     return groups;
   }
 
   /** Returns a page of the matching invocations that were accepted before `beforeMs`. */
-  async page(terms: readonly FilterTerm[], { beforeMs, after, limit }: PageRequest): Promise<Page> {
+  async page(
+    terms: readonly FilterTerm[],
+    { beforeMs, after, limit }: PageRequest,
+  ): Promise<InvocationIdPage> {
     const moment = { time: formatTime(beforeMs) };
     const old: FilterTerm = { field: "until", moment, isNot: false };
-    const question = { kind: "ids", terms: [...terms, old], after, limit } as const;
-    const answer = await this.#index.ask({ ...question, onlyRuns: this.#onlyRuns });
+    const query = { kind: "ids", terms: [...terms, old], after, limit } as const;
+    const answer = await this.#index.ask({ ...query, onlyRuns: this.#onlyRuns });
     const { indexing, behind_since, ids, next_page } = decodeJson<
       IdPage & Pick<InvocationList, "indexing" | "behind_since">
     >(answer);

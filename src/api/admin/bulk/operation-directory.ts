@@ -6,21 +6,21 @@ import type { OperationRun } from "./operation-run.ts";
 import { OperationService } from "./operation-service.ts";
 
 /** The cluster's nodes, as `OperationDirectory` needs them to find bulk operations. */
-export interface Peers {
+export interface OperationPeers {
   /** The id of this node. */
   readonly nodeId: number;
   /** Returns the ids of all nodes, including this node. */
   nodeIds(): readonly number[];
   /** Sends a request to another node, which handles it in `OperationDirectory.answer`. */
-  ask(nodeId: number, question: Uint8Array): Promise<Uint8Array>;
+  ask(nodeId: number, request: Uint8Array): Promise<Uint8Array>;
 }
 
 /** A request from one node to another about its bulk operations. */
-type Question =
+type PeerRequest =
   | { readonly about: "all" }
   | { readonly about: "view" | "stop" | "failed"; readonly id: string };
 
-interface Answers {
+interface PeerResponses {
   readonly all: readonly Operation[];
   readonly view: Operation | undefined;
   readonly stop: Operation | undefined;
@@ -36,9 +36,9 @@ const ID = /^op_(\d{1,9})_[0-9a-f]+$/;
  */
 export class OperationDirectory {
   readonly #operations = new OperationService();
-  readonly #peers: Peers;
+  readonly #peers: OperationPeers;
 
-  constructor(peers: Peers) {
+  constructor(peers: OperationPeers) {
     this.#peers = peers;
   }
 
@@ -67,7 +67,7 @@ export class OperationDirectory {
   async find<About extends "view" | "stop" | "failed">(
     about: About,
     id: string,
-  ): Promise<NonNullable<Answers[About]>> {
+  ): Promise<NonNullable<PeerResponses[About]>> {
     const nodeId = Number(ID.exec(id)?.[1]);
     const isKnown = this.#peers.nodeIds().includes(nodeId);
     const found = isKnown ? await this.#ask<About>(nodeId, { about, id }) : undefined;
@@ -80,32 +80,32 @@ export class OperationDirectory {
 
   /** Returns the operations of all nodes that respond, newest first. */
   async list(): Promise<readonly Operation[]> {
-    const asked = this.#peers.nodeIds().map((nodeId) => this.#ask<"all">(nodeId, ALL));
-    const answered = await Promise.allSettled(asked);
+    const requested = this.#peers.nodeIds().map((nodeId) => this.#ask<"all">(nodeId, ALL));
+    const answered = await Promise.allSettled(requested);
     return answered
       .flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []))
       .sort((left, right) => right.created_at.localeCompare(left.created_at));
   }
 
-  answer(question: Uint8Array): Uint8Array {
-    const asked = decodeJson<Question>(question);
-    return encodeJson(this.#answer(asked) ?? null);
+  answer(request: Uint8Array): Uint8Array {
+    const requested = decodeJson<PeerRequest>(request);
+    return encodeJson(this.#answer(requested) ?? null);
   }
 
-  async #ask<About extends Question["about"]>(
+  async #ask<About extends PeerRequest["about"]>(
     nodeId: number,
-    question: Question,
-  ): Promise<Answers[About]> {
-    if (nodeId === this.#peers.nodeId) return this.#answer(question) as Answers[About];
-    const reply = await this.#peers.ask(nodeId, encodeJson(question));
-    return decodeJson<Answers[About]>(reply);
+    request: PeerRequest,
+  ): Promise<PeerResponses[About]> {
+    if (nodeId === this.#peers.nodeId) return this.#answer(request) as PeerResponses[About];
+    const reply = await this.#peers.ask(nodeId, encodeJson(request));
+    return decodeJson<PeerResponses[About]>(reply);
   }
 
-  #answer(question: Question): Answers[Question["about"]] {
-    if (question.about === "all") return this.#operations.runs.map((run) => run.view());
-    const run = this.#operations.runs.find(({ id }) => id === question.id);
-    if (question.about === "failed") return run?.failed;
-    if (question.about === "stop") run?.stop();
+  #answer(request: PeerRequest): PeerResponses[PeerRequest["about"]] {
+    if (request.about === "all") return this.#operations.runs.map((run) => run.view());
+    const run = this.#operations.runs.find(({ id }) => id === request.id);
+    if (request.about === "failed") return run?.failed;
+    if (request.about === "stop") run?.stop();
     return run?.view();
   }
 }

@@ -5,9 +5,9 @@ import { type FilterTerm, printWord } from "#core/filter-words/index";
 import { formatTime, type InvocationId } from "#core/model/index";
 import { toAdminError } from "../error-mapping.ts";
 import type { OperationOutcome } from "../invocation-operation.ts";
-import type { InvocationFinder, Page } from "./invocation-finder.ts";
+import type { InvocationFinder, InvocationIdPage } from "./invocation-finder.ts";
 import { RefusalCounts } from "./refusal-counts.ts";
-import type { Selection } from "./selection.ts";
+import type { InvocationSelection } from "./selection.ts";
 
 /** The number of invocations that are fetched per page. */
 const PAGE = 10_000;
@@ -30,7 +30,7 @@ const PAGE_PAUSE_MS = 1_000;
 export interface OperationPlan {
   readonly id: string;
   readonly verb: OperationVerb;
-  readonly selection: Selection;
+  readonly selection: InvocationSelection;
   readonly finder: Pick<InvocationFinder, "page">;
   readonly perSecond: number;
   /** The number of invocations that matched when the operation was requested. */
@@ -180,7 +180,7 @@ export class OperationRun {
     }
   }
 
-  async #page(terms: readonly FilterTerm[], after: string | undefined): Promise<Page> {
+  async #page(terms: readonly FilterTerm[], after: string | undefined): Promise<InvocationIdPage> {
     const { finder, pause } = this.#plan;
     const beforeMs = this.#startedAtMs ?? 0;
     for (let attempt = 1; ; attempt++) {

@@ -8,9 +8,9 @@ import type { OperationRequest } from "../invocation-operation.ts";
  */
 export function predictReply(
   request: OperationRequest,
-  facts: Omit<InvocationGroup, "count" | "examples">,
+  group: Omit<InvocationGroup, "count" | "examples">,
 ): PartitionReply {
-  const { status } = facts;
+  const { status } = group;
   const isOver = status === "completed";
   const hasStarted = !isOver && status !== "pending" && status !== "scheduled";
   switch (request.kind) {
@@ -29,8 +29,8 @@ export function predictReply(
     case "restart-invocation":
       if (hasStarted) return refused({ kind: "still-running" });
       if (!isOver) return refused({ kind: "not-started" });
-      if (facts.is_workflow) return refused({ kind: "unsupported-restart" });
-      return facts.has_journal ? ACCEPTED : refused({ kind: "input-not-available" });
+      if (group.is_workflow) return refused({ kind: "unsupported-restart" });
+      return group.has_journal ? ACCEPTED : refused({ kind: "input-not-available" });
     case "purge-invocation":
     case "purge-journal":
       return isOver ? ACCEPTED : { kind: "not-completed-yet" };

@@ -4,11 +4,11 @@ import { type OperationRequest, operationOutcome } from "../invocation-operation
 import type { InvocationFinder } from "./invocation-finder.ts";
 import { predictReply } from "./predict-reply.ts";
 import { EXAMPLES_MAX, RefusalCounts } from "./refusal-counts.ts";
-import { filtersOf, type Selection } from "./selection.ts";
+import { filtersOf, type InvocationSelection } from "./selection.ts";
 
 export interface PreviewOptions {
   readonly verb: OperationVerb;
-  readonly selection: Selection;
+  readonly selection: InvocationSelection;
   readonly finder: InvocationFinder;
   readonly requestFor: (id: InvocationId) => OperationRequest;
 }
@@ -17,7 +17,7 @@ export interface PreviewOptions {
 const ANY_ID = "inv_" as InvocationId;
 
 export async function countSelected(
-  selection: Selection,
+  selection: InvocationSelection,
   finder: InvocationFinder,
 ): Promise<number> {
   if (selection.kind === "ids") return selection.ids.length;
@@ -29,7 +29,7 @@ export async function countSelected(
  * Predicts the outcome of a bulk operation, assuming that the invocations do not change in the
  * meantime.
  */
-export async function preview(options: PreviewOptions): Promise<OperationPreview> {
+export async function previewOperation(options: PreviewOptions): Promise<OperationPreview> {
   const { verb, selection, finder } = options;
   const request = options.requestFor(ANY_ID);
   const refusals = new RefusalCounts();

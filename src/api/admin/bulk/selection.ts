@@ -1,14 +1,14 @@
 import type { FilterTerm } from "#core/filter-words/index";
 import type { InvocationId } from "#core/model/index";
 
-export type Selection =
+export type InvocationSelection =
   | { readonly kind: "show"; readonly show: string; readonly terms: readonly FilterTerm[] }
   | { readonly kind: "ids"; readonly ids: readonly InvocationId[] };
 
 const IDS_AT_ONCE = 500;
 
 /** Returns disjoint filters that together match exactly the selected invocations. */
-export function filtersOf(selection: Selection): readonly (readonly FilterTerm[])[] {
+export function filtersOf(selection: InvocationSelection): readonly (readonly FilterTerm[])[] {
   if (selection.kind === "show") return [selection.terms];
   const { ids } = selection;
   const filters: (readonly FilterTerm[])[] = [];

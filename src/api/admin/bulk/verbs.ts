@@ -15,7 +15,7 @@ import { findRunAmong } from "./answered-calls.ts";
  *
  * @throws AdminError if the deployment is malformed
  */
-export type MakeRequest = (
+export type MakeOperationRequest = (
   invocationId: InvocationId,
   deployment: string | undefined,
 ) => OperationRequest;
@@ -38,7 +38,7 @@ export const VERBS = {
     from: 0,
     deployment: deploymentChoiceOf(deployment, "latest", "request field"),
   }),
-} as const satisfies Readonly<Record<string, MakeRequest>>;
+} as const satisfies Readonly<Record<string, MakeOperationRequest>>;
 
 /**
  * Runs an operation on one invocation. It never throws, so that one failure does not hide the
@@ -47,7 +47,7 @@ export const VERBS = {
  * @param batch the ids of all requests, if they may include both a group's run and the calls that
  *   it answered
  */
-export async function runOne(
+export async function runInvocationOperation(
   request: OperationRequest,
   { partitions, logger, inspection }: Pick<AdminServices, "partitions" | "logger" | "inspection">,
   batch?: ReadonlySet<string>,

@@ -16,7 +16,7 @@ import type { TokenRestrictions } from "#security/permissions/limits";
 import { formatRate, parseRate, RATE_FORM } from "#security/permissions/rate";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { keepSignedIn } from "../cookies.ts";
+import { signedInCookies } from "../cookies.ts";
 import { durationSchema } from "../duration-schema.ts";
 import { routeWith } from "../route.ts";
 
@@ -95,7 +95,7 @@ const createToken = route({
   }),
 
   async handle({ body, connection }, services) {
-    refuseOthers(connection, services);
+    refuseUnauthenticatedRemote(connection, services);
     const { tokens, clock } = services;
     const { name, roles, expires_in: expiresInMs } = body;
     if (expiresInMs === 0) {
@@ -177,7 +177,7 @@ const signIn = route({
       throw new AdminError("UNAUTHENTICATED", "This token is unknown, or has expired");
     }
     const isEncrypted = connection.isEncrypted === true || body.address.startsWith("https:");
-    const cookies = keepSignedIn(body.token.trim(), token.name, { isEncrypted });
+    const cookies = signedInCookies(body.token.trim(), token.name, { isEncrypted });
     const identity = { name: token.name, roles: token.roles, proof: "token" } as const;
     return { status: 200, json: print(token), cookies, recorded: { identity } };
   },
@@ -207,7 +207,7 @@ function printTime(atMs: number | undefined): string | undefined {
  *
  * @throws AdminError `ROLE_INSUFFICIENT`
  */
-export function refuseOthers(
+export function refuseUnauthenticatedRemote(
   connection: ConnectionInfo,
   { tokens, authenticators }: Pick<AccessServices, "tokens" | "authenticators">,
 ): void {

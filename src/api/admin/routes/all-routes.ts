@@ -16,14 +16,14 @@ import {
   bulkDeleteDeployments,
   deleteDeployment,
   getDeployment,
+  listDeploymentNeeds,
   listDeployments,
-  listNeeds,
 } from "./deployments.ts";
 import { eventRoutes } from "./events.ts";
 import { viewExpiry } from "./expiry.ts";
 import { findObjects } from "./find-objects.ts";
 import { importRoutes } from "./import.ts";
-import { invocationLists } from "./invocation-lists.ts";
+import { invocationListRoutes } from "./invocation-lists.ts";
 import { kafkaClusterRoutes } from "./kafka-clusters.ts";
 import { viewLimitUsage } from "./limit-usage.ts";
 import { modifyState } from "./modify-state.ts";
@@ -58,7 +58,7 @@ export const ALL_ROUTES: readonly Route[] = [
   openApi,
   listDeployments,
   getDeploymentRights,
-  listNeeds,
+  listDeploymentNeeds,
   registerDeployment,
   // Must precede the routes that would take "bulk-delete" for a deployment id.
   bulkDeleteDeployments,
@@ -88,7 +88,7 @@ export const ALL_ROUTES: readonly Route[] = [
   ...eventRoutes,
   ...deadLetterRoutes,
   ...operationRoutes,
-  ...invocationLists,
+  ...invocationListRoutes,
   ...consoleRoutes,
   ...streamViewRoutes,
   findObjects,

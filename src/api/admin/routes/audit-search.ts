@@ -1,7 +1,7 @@
 import { type AuditPage, type AuditRow, printDetails } from "#core/api-types/audit";
 import type { AuditStore } from "#runtime/partition/index";
 
-export interface WantedEntries {
+export interface AuditSearchOptions {
   readonly limit: number;
   /** Only entries with a lower number are returned. */
   readonly before?: number | undefined;
@@ -16,21 +16,21 @@ export interface WantedEntries {
 /** Entries per read. The log can only be read forwards, so a backward search reads it in blocks. */
 const BLOCK = 500;
 /** Maximum entries that one request scans. The next request continues from there. */
-const LOOKED_AT_MAX = 20_000;
+const SCANNED_MAX = 20_000;
 
 /** Searches the audit log from the newest entry to the oldest, and returns one page. */
-export async function findEntries(
+export async function findAuditEntries(
   store: Pick<AuditStore, "segments" | "lines">,
-  wanted: WantedEntries,
+  wanted: AuditSearchOptions,
 ): Promise<AuditPage> {
   const segments = await store.segments();
   const oldest = segments.find(({ endMs }) => endMs >= wanted.sinceMs)?.first ?? Infinity;
   const newest = segments.at(-1)?.last ?? 0;
   let before = Math.min(wanted.before ?? Infinity, newest + 1);
-  const lookedAtMin = Math.max(oldest, before - LOOKED_AT_MAX, (wanted.after ?? 0) + 1);
+  const scanStart = Math.max(oldest, before - SCANNED_MAX, (wanted.after ?? 0) + 1);
   const entries: AuditRow[] = [];
-  while (before > lookedAtMin) {
-    const first = Math.max(lookedAtMin, before - BLOCK);
+  while (before > scanStart) {
+    const first = Math.max(scanStart, before - BLOCK);
     for (const row of (await readBlock(store, first, before)).toReversed()) {
       if (!isWanted(row, wanted)) continue;
       entries.push(row);
@@ -55,7 +55,7 @@ async function readBlock(
   return rows;
 }
 
-function isWanted(row: AuditRow, { access, result, text, sinceMs }: WantedEntries): boolean {
+function isWanted(row: AuditRow, { access, result, text, sinceMs }: AuditSearchOptions): boolean {
   if (access !== undefined && row.access !== access) return false;
   if (result !== undefined && row.result !== result) return false;
   if (Date.parse(row.time) < sinceMs) return false;

@@ -5,7 +5,7 @@ import { invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { queryNumber } from "../request-body.ts";
 import { routeWith } from "../route.ts";
-import { findEntries } from "./audit-search.ts";
+import { findAuditEntries } from "./audit-search.ts";
 
 const route = routeWith<Pick<AdminServices, "auditStore">>();
 
@@ -38,7 +38,7 @@ const listAudit = route({
 
   async handle({ query: { since, ...query } }, { auditStore }) {
     const wanted = { ...query, sinceMs: timeOf(since) };
-    return { status: 200, json: await findEntries(auditStore, wanted) };
+    return { status: 200, json: await findAuditEntries(auditStore, wanted) };
   },
 });
 

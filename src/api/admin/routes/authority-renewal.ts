@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { listPending, type RenewalStatus } from "#security/ca/renewal-status";
 import { type RouteReply, routeWith } from "../route.ts";
-import { refuseOthers } from "./access.ts";
+import { refuseUnauthenticatedRemote } from "./access.ts";
 import type { CertificateServices } from "./certificates.ts";
 
 const route = routeWith<CertificateServices>();
@@ -45,7 +45,7 @@ const renewAuthority = route({
   records: "path",
 
   async handle({ connection }, services) {
-    refuseOthers(connection, services);
+    refuseUnauthenticatedRemote(connection, services);
     return reply(await services.certificates.renewal().begin());
   },
 });
@@ -58,7 +58,7 @@ const switchAuthority = route({
   records: "path",
 
   async handle({ connection }, services) {
-    refuseOthers(connection, services);
+    refuseUnauthenticatedRemote(connection, services);
     return reply(await services.certificates.renewal().switch());
   },
 });
@@ -74,18 +74,18 @@ const retireAuthority = route({
   records: ({ body }) => ({ force: body.force }),
 
   async handle({ body, connection }, services) {
-    refuseOthers(connection, services);
+    refuseUnauthenticatedRemote(connection, services);
     return reply(await services.certificates.renewal().retire(body.force));
   },
 });
 
 function reply(status: RenewalStatus): RouteReply {
-  const facts = {
+  const details = {
     issuer: status.authorities[0]?.fingerprint,
     also_trusted: status.authorities[1]?.fingerprint,
     pending: status.nodes.flatMap(({ name, pending }) => (pending ? name : [])),
   };
-  return { status: listPending(status) === "" ? 200 : 202, json: status, recorded: { facts } };
+  return { status: listPending(status) === "" ? 200 : 202, json: status, recorded: { details } };
 }
 
 export const authorityRenewalRoutes = [

@@ -3,7 +3,12 @@ import { forEachLimited } from "#async/for-each-limited";
 import { type InvocationId, parseInvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
 import { batchSchema, checkBatchSize } from "../batch.ts";
-import { failedWith, type MakeRequest, runOne, VERBS } from "../bulk/verbs.ts";
+import {
+  failedWith,
+  type MakeOperationRequest,
+  runInvocationOperation,
+  VERBS,
+} from "../bulk/verbs.ts";
 import type { OperationOutcome, OperationRequest } from "../invocation-operation.ts";
 import { deploymentChoiceOf } from "../path-parameters.ts";
 import { type Route, route } from "../route.ts";
@@ -17,7 +22,7 @@ const bodySchema = z.object({
   deployment: z.string().nullish().describe("Keep, Latest or an id; for resume and restart"),
 });
 
-export const batchOperations: readonly Route[] = Object.entries<MakeRequest>(VERBS).map(
+export const batchOperations: readonly Route[] = Object.entries<MakeOperationRequest>(VERBS).map(
   ([verb, makeRequest]) =>
     route({
       method: "POST",
@@ -62,7 +67,7 @@ async function runAll(
   const endMs = clock.monotonicMs() + STARTED_WITHIN_MS;
   await forEachLimited(requests, CONCURRENCY_MAX, async (request, index) => {
     const isLate = clock.monotonicMs() > endMs;
-    outcomes[index] = isLate ? NOT_TRIED : await runOne(request, services, ids);
+    outcomes[index] = isLate ? NOT_TRIED : await runInvocationOperation(request, services, ids);
   });
   return outcomes;
 }

@@ -13,7 +13,7 @@ import type { CertificateService } from "#security/ca/certificate-service";
 import { durationSchema } from "../duration-schema.ts";
 import { routeWith } from "../route.ts";
 import type { AccessServices } from "./access.ts";
-import { refuseOthers } from "./access.ts";
+import { refuseUnauthenticatedRemote } from "./access.ts";
 
 export interface CertificateServices extends AccessServices {
   readonly certificates: CertificateService;
@@ -46,7 +46,7 @@ const createAuthority = route({
   records: "path",
 
   async handle({ connection }, services) {
-    refuseOthers(connection, services);
+    refuseUnauthenticatedRemote(connection, services);
     const { certificates } = services;
     const { caFile: ca, isNew: is_new } = await certificates.found();
     return {
@@ -67,7 +67,7 @@ const replaceAuthority = route({
   records: "path",
 
   async handle({ connection }, services) {
-    refuseOthers(connection, services);
+    refuseUnauthenticatedRemote(connection, services);
     return {
       status: 200,
       json: { ca: await services.certificates.replace() } satisfies ReplacedAuthority,
@@ -87,7 +87,7 @@ const createJoinToken = route({
   records: ({ body }) => ({ target: [body.node] }),
 
   async handle({ body, connection }, services) {
-    refuseOthers(connection, services);
+    refuseUnauthenticatedRemote(connection, services);
     const { certificates } = services;
     const { node, expires_in: lifetimeMs = DEFAULT_LIFETIME_MS } = body;
     const { token, expiresAtMs } = await certificates.invite(node, lifetimeMs);
@@ -111,7 +111,7 @@ const createCertificate = route({
   records: ({ body }) => ({ target: [body.name], roles: body.roles }),
 
   async handle({ body, connection }, services) {
-    refuseOthers(connection, services);
+    refuseUnauthenticatedRemote(connection, services);
     const { name, request, roles } = body;
     if (roles !== undefined && !allows(services.format(), "certificate-roles")) {
       const text =
@@ -155,7 +155,7 @@ const revokeCertificate = route({
   records: ({ body }) => ({ target: [body.name] }),
 
   async handle({ body, connection }, services) {
-    refuseOthers(connection, services);
+    refuseUnauthenticatedRemote(connection, services);
     const { certificates, copies } = services;
     await certificates.revoke(body.name);
     const report = await copies.follow("access/revoked-certificates");

@@ -150,7 +150,10 @@ const whereToRead = z.object({
   services: z.string().optional().describe("Only these services, separated by commas"),
 });
 
-function readingFacts({ query, lastEventId }: RouteRequest<z.output<typeof whereToRead>, unknown>) {
+function readAuditDetails({
+  query,
+  lastEventId,
+}: RouteRequest<z.output<typeof whereToRead>, unknown>) {
   return feedAuditFields(
     lastEventId || query.cursor,
     query.services ? query.services.split(",") : [],
@@ -165,7 +168,7 @@ const streamChanges = route({
   query: whereToRead,
   replies: { 200: "Events whose ids are cursors; last-event-id wins over cursor" },
   errors: [400, 409, 410, 429],
-  records: readingFacts,
+  records: readAuditDetails,
 
   async handle(request, services) {
     try {
@@ -189,7 +192,7 @@ const readChanges = route({
   }),
   replies: { 200: "Lines of JSON; the last one has the cursor of the next page" },
   errors: [400, 409, 410, 429, 503],
-  records: readingFacts,
+  records: readAuditDetails,
 
   async handle(request, services) {
     const { clock } = services;
@@ -198,8 +201,8 @@ const readChanges = route({
     const waitMs = Math.min(request.query.wait ?? 0, WAIT_MS_MAX);
     let text = "";
     while (text.length < PAGE_CHARS && !reader.isOver) {
-      const patienceMs = reader.isCurrent ? (text === "" ? waitMs : 0) : PAGE_MS;
-      const leftMs = startMs + patienceMs - clock.monotonicMs();
+      const timeoutMs = reader.isCurrent ? (text === "" ? waitMs : 0) : PAGE_MS;
+      const leftMs = startMs + timeoutMs - clock.monotonicMs();
       if (leftMs <= 0) break;
       for (const event of await reader.next(leftMs)) text += `${printEvent(event)}\n`;
     }

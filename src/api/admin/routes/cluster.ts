@@ -77,14 +77,14 @@ const operatorServices: readonly Route[] = [...SERVICES.values()]
       summary: service.text,
       tag: "cluster",
       query: answeringNode,
-      ...takenBy(service.name),
+      ...bodyOptionsOf(service.name),
       replies: { 200: "As the command reads it" },
       errors: [400, 404, 409, 503],
       records: ({ body, query: { node } }) => ({ ...toolAuditFields(service.name, body), node }),
 
       async handle({ body, query: { node }, signal }, { askService }) {
-        const question = encodeJson(body);
-        const answer = askService(service.name, question, { node, signal });
+        const payload = encodeJson(body);
+        const answer = askService(service.name, payload, { node, signal });
         const bytes = await answer.catch(refuse);
         return { status: 200, bytes, headers: { "content-type": "application/json" } };
       },
@@ -95,7 +95,7 @@ const operatorServices: readonly Route[] = [...SERVICES.values()]
  * Returns the route options that mirror the service's declaration for the node port: body size and
  * dry run.
  */
-function takenBy(service: string) {
+function bodyOptionsOf(service: string) {
   const { hasDryRun, isLarge } = TOOL_REQUESTS.get(service) ?? {};
   const shape = hasDryRun ? { isDryRun: z.boolean().nullish() } : {};
   return {

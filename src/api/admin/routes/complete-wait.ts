@@ -11,15 +11,15 @@ import { digestOf } from "../views/journal-view.ts";
 import { findStep, findSteps, resultFields, resultOf, stepField } from "./given-results.ts";
 import { readInvocation } from "./view-invocation.ts";
 
-const LOOKS_MAX = 20;
-const LOOK_MS = 50;
+const POLLS_MAX = 20;
+const POLL_INTERVAL_MS = 50;
 /**
  * An error message lists at most this many of the awakeables and promises that an invocation
  * awaits.
  */
 const NAMED_MAX = 3;
 
-export const completeWait = route({
+export const completeWaitRoute = route({
   method: "POST",
   path: "/stet/invocations/{invocation_id}/complete",
   operationId: "complete_wait",
@@ -70,17 +70,17 @@ async function findView(
   id: InvocationId,
   { inspection, pause }: Pick<AdminServices, "inspection" | "pause">,
 ): Promise<InvocationView> {
-  for (let looks = 1; ; looks++) {
+  for (let polls = 1; ; polls++) {
     const view = await readInvocation(id, inspection);
     // After an attempt ends, it takes a moment until the log records what the invocation awaits.
     // Poll until then.
     const isBetween = view.waiting_for.some(({ kind }) => kind === "slot");
-    if (!isBetween || looks === LOOKS_MAX) return view;
-    await pause(LOOK_MS);
+    if (!isBetween || polls === POLLS_MAX) return view;
+    await pause(POLL_INTERVAL_MS);
   }
 }
 
-type Outside = Exclude<CompleteReply["completed"], { readonly step: number }>;
+type AwakeableOrPromise = Exclude<CompleteReply["completed"], { readonly step: number }>;
 
 /**
  * Returns the awakeable or promise to complete: the one named in the request, or the only one that
@@ -91,11 +91,11 @@ type Outside = Exclude<CompleteReply["completed"], { readonly step: number }>;
 function chosen(
   body: { readonly awakeable?: string | undefined; readonly promise?: string | undefined },
   { waiting_for }: InvocationView,
-): Outside {
+): AwakeableOrPromise {
   const { awakeable, promise } = body;
   if (awakeable !== undefined && promise === undefined) return { awakeable };
   if (promise !== undefined && awakeable === undefined) return { promise };
-  const known = waiting_for.flatMap((wait): Outside[] => {
+  const known = waiting_for.flatMap((wait): AwakeableOrPromise[] => {
     if (wait.kind === "awakeable") return [{ awakeable: wait.awakeable }];
     return wait.kind === "promise" ? [{ promise: wait.promise }] : [];
   });
@@ -106,7 +106,7 @@ function chosen(
 
 function explainChoice(
   { awakeable }: { readonly awakeable?: string | undefined },
-  known: readonly Outside[],
+  known: readonly AwakeableOrPromise[],
   waiting: InvocationView["waiting_for"],
 ): string {
   if (awakeable !== undefined) return "Name an 'awakeable' or a 'promise', not both";

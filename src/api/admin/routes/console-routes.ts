@@ -1,6 +1,6 @@
 import type { Route } from "../route.ts";
 import { callHandler } from "./call-handler.ts";
-import { completeWait } from "./complete-wait.ts";
+import { completeWaitRoute } from "./complete-wait.ts";
 import { rerunInvocation } from "./rerun-invocation.ts";
 import { viewSettings } from "./services.ts";
 import { viewInvocation } from "./view-invocation.ts";
@@ -23,6 +23,6 @@ export const consoleRoutes: readonly Route[] = [
   viewSettings,
   watchChanges,
   callHandler,
-  completeWait,
+  completeWaitRoute,
   rerunInvocation,
 ];

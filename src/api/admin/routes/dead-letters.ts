@@ -25,10 +25,10 @@ import {
 } from "#core/model/index";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { runOne, VERBS } from "../bulk/verbs.ts";
+import { runInvocationOperation, VERBS } from "../bulk/verbs.ts";
 import { routeWith } from "../route.ts";
 import type { EventServices } from "./events.ts";
-import { DESTINATIONS } from "./events.ts";
+import { DESTINATIONS_PATH } from "./events.ts";
 
 type Services = EventServices &
   Pick<AdminServices, "introspection" | "inspection" | "logger" | "partitions" | "random">;
@@ -114,7 +114,7 @@ const listDeadLetters = route({
   ...about,
   subject: "invocations",
   method: "GET",
-  path: `${DESTINATIONS}/{name}/dead-letters`,
+  path: `${DESTINATIONS_PATH}/{name}/dead-letters`,
   operationId: "list_dead_letters",
   access: "read-payloads",
   summary: "List the events that were not delivered, the oldest first",
@@ -136,7 +136,7 @@ const resendDeadLetters = route({
   ...about,
   subject: "invocations",
   method: "POST",
-  path: `${DESTINATIONS}/{name}/dead-letters/resend`,
+  path: `${DESTINATIONS_PATH}/{name}/dead-letters/resend`,
   operationId: "resend_dead_letters",
   access: "change",
   summary: `Send the oldest ${PAGE_MAX} dead letters again, with their ids and in order per key`,
@@ -164,7 +164,10 @@ const resendDeadLetters = route({
     const result = { resent: 0, dropped: 0, refused: [] as { id: string; message: string }[] };
     await forEachLimited(lines, KEYS_AT_ONCE, async (line) => {
       for (const { id } of line) {
-        const outcome = await runOne(VERBS["restart-as-new"](id, undefined), services);
+        const outcome = await runInvocationOperation(
+          VERBS["restart-as-new"](id, undefined),
+          services,
+        );
         const isLost = outcome.kind === "failed" && outcome.code === "KEY_DESTROYED";
         if (outcome.kind === "failed" && !isLost) {
           // Stop here, so that later events of the key do not overtake this event.
@@ -172,7 +175,7 @@ const resendDeadLetters = route({
           break;
         }
         result[isLost ? "dropped" : "resent"]++;
-        await runOne(VERBS.purge(id), services);
+        await runInvocationOperation(VERBS.purge(id), services);
       }
     });
     return {
@@ -186,7 +189,7 @@ const sendTestEvent = route({
   ...about,
   subject: "events",
   method: "POST",
-  path: `${DESTINATIONS}/{name}/test`,
+  path: `${DESTINATIONS_PATH}/{name}/test`,
   operationId: "send_test_event",
   access: "change",
   summary: "Send a test event to a destination",

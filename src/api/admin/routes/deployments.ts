@@ -5,8 +5,8 @@ import type { Identity } from "#security/auth/identity";
 import { mayUse } from "#security/permissions/roles";
 import { deploymentNotFound, unforcedDeletion } from "../admin-error.ts";
 import { batchSchema, checkBatchSize } from "../batch.ts";
-import { findNeeds, requireDrained } from "../code-needs.ts";
-import { followExpiry } from "../declared-limits.ts";
+import { findCodeNeeds, requireDrained } from "../code-needs.ts";
+import { awaitExpiryChange } from "../declared-limits.ts";
 import { deploymentDetails, deploymentSummary } from "../deployment-body.ts";
 import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
 import { queryBoolean } from "../request-body.ts";
@@ -60,7 +60,7 @@ export const getDeployment = route({
   },
 });
 
-export const listNeeds = route({
+export const listDeploymentNeeds = route({
   ...about,
   method: "GET",
   path: "/stet/deployments/needs",
@@ -75,7 +75,7 @@ export const listNeeds = route({
 
   async handle(request, services) {
     const ids = request.query.ids?.split(",").map((id) => invocationIdOf(id));
-    return { status: 200, json: await findNeeds(services, request, ids) };
+    return { status: 200, json: await findCodeNeeds(services, request, ids) };
   },
 });
 
@@ -103,7 +103,7 @@ export const deleteDeployment = route({
     const before = registry.view();
     await registry.deleteDeployment(id);
     noteDeploymentChange();
-    await followExpiry(services, before);
+    await awaitExpiryChange(services, before);
     return { status: 202 };
   },
 });
@@ -137,7 +137,7 @@ export const bulkDeleteDeployments = route({
     const before = registry.view();
     const removed = await registry.deleteDeployments(ids);
     noteDeploymentChange();
-    await followExpiry(services, before);
+    await awaitExpiryChange(services, before);
     const failed = ids
       .filter((id) => !removed.has(id))
       .map((id) => ({

@@ -31,7 +31,7 @@ export interface EventServices extends Pick<AdminServices, "clock" | "copies" | 
 
 const route = routeWith<EventServices>();
 
-export const DESTINATIONS = "/stet/events/destinations";
+export const DESTINATIONS_PATH = "/stet/events/destinations";
 const RULES = "/stet/events/rules";
 const NAME = /^[a-zA-Z0-9][\w-]{0,63}$/;
 const HEADERS_MAX = 32;
@@ -97,7 +97,7 @@ function destinationBody(
   nowMs: number,
 ): DestinationReply {
   const { name, receiver } = destination;
-  const place =
+  const receiverFields =
     receiver.type === "kafka"
       ? { kafka: { cluster: receiver.cluster, topic: receiver.topic } }
       : {
@@ -111,7 +111,7 @@ function destinationBody(
     name,
     type: receiver.type,
     service: eventServiceOf(name),
-    ...place,
+    ...receiverFields,
     timeout: formatDuration(destination.timeoutMs),
     concurrency: destination.concurrency,
     retry_initial_interval: formatDuration(destination.retryInitialMs),
@@ -135,7 +135,7 @@ function changedBody(
 const listDestinations = route({
   ...about,
   method: "GET",
-  path: DESTINATIONS,
+  path: DESTINATIONS_PATH,
   operationId: "list_event_destinations",
   access: "read",
   summary: "List the destinations of events",
@@ -153,7 +153,7 @@ const listDestinations = route({
 const getDestination = route({
   ...about,
   method: "GET",
-  path: `${DESTINATIONS}/{name}`,
+  path: `${DESTINATIONS_PATH}/{name}`,
   operationId: "get_event_destination",
   access: "read",
   summary: "Get a destination of events",
@@ -171,7 +171,7 @@ const getDestination = route({
 const setDestination = route({
   ...about,
   method: "PUT",
-  path: `${DESTINATIONS}/{name}`,
+  path: `${DESTINATIONS_PATH}/{name}`,
   operationId: "set_event_destination",
   access: "change",
   summary: "Create a destination of events, or change the given fields",
@@ -221,7 +221,7 @@ const setDestination = route({
 const rotateSecret = route({
   ...about,
   method: "POST",
-  path: `${DESTINATIONS}/{name}/rotate-secret`,
+  path: `${DESTINATIONS_PATH}/{name}/rotate-secret`,
   operationId: "rotate_event_secret",
   access: "change",
   summary: "Sign webhooks with a new secret, and for a while with the old one as well",
@@ -254,7 +254,7 @@ const rotateSecret = route({
 const deleteDestination = route({
   ...about,
   method: "DELETE",
-  path: `${DESTINATIONS}/{name}`,
+  path: `${DESTINATIONS_PATH}/{name}`,
   operationId: "delete_event_destination",
   access: "change",
   summary: "Delete a destination of events",

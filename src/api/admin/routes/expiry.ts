@@ -30,11 +30,11 @@ export const viewExpiry = route({
       throw new AdminError("INVALID_ARGUMENT", text);
     }
     const { handler, expiresAfterMs: ownMs } = objectSettingsOf(service);
-    const asked =
+    const requested =
       query.expires_after === undefined ? undefined : parseExpiresAfter(query.expires_after);
-    if (asked?.ok === false) throw invalidField("expires_after", asked.problem);
-    const expiresAfterMs = asked === undefined ? ownMs : asked.value;
-    const question = { service: service.name, expiresAfterMs, handler, after: query.after };
-    return { status: 200, json: await forecastExpiry(services, question) };
+    if (requested?.ok === false) throw invalidField("expires_after", requested.problem);
+    const expiresAfterMs = requested === undefined ? ownMs : requested.value;
+    const forecastQuery = { service: service.name, expiresAfterMs, handler, after: query.after };
+    return { status: 200, json: await forecastExpiry(services, forecastQuery) };
   },
 });

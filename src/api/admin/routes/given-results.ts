@@ -8,8 +8,8 @@ import { printJson } from "#base/json-text";
 import { failureOf, type InvocationResult } from "#core/model/index";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { ask } from "../views/inspectors.ts";
-import type { FoundStep, StepsQuestion } from "../views/journal-view.ts";
+import { queryPartition } from "../views/inspectors.ts";
+import type { FoundStep, StepsQuery } from "../views/journal-view.ts";
 
 /** Failure code that the handler sees. The ingress uses the same code for a rejection. */
 const REJECTED_CODE = 500;
@@ -47,10 +47,10 @@ export function resultOf(
 /** Returns the steps with the given name, or the step at the given journal index. */
 export async function findSteps(
   { inspection }: Pick<AdminServices, "inspection">,
-  question: StepsQuestion,
+  query: StepsQuery,
 ): Promise<readonly FoundStep[]> {
-  const partitionId = inspection.partitionOf(question.id);
-  const answer = await ask(inspection, "console.steps", { partitionId, ...question });
+  const partitionId = inspection.partitionOf(query.id);
+  const answer = await queryPartition(inspection, "console.steps", { partitionId, ...query });
   return answer === undefined ? [] : decodeJson(answer);
 }
 
@@ -62,11 +62,11 @@ export async function findSteps(
  */
 export async function findStep(
   services: Pick<AdminServices, "inspection">,
-  question: StepsQuestion,
+  query: StepsQuery,
   prefersOpen = false,
 ): Promise<FoundStep> {
-  const { id, step } = question;
-  const all = await findSteps(services, question);
+  const { id, step } = query;
+  const all = await findSteps(services, query);
   const open = all.filter(({ isOpen }) => isOpen);
   const [first, ...others] = prefersOpen && open.length > 0 ? open : all;
   if (first === undefined) {
@@ -74,6 +74,6 @@ export async function findStep(
     throw invalidField("step", `there is no step ${JSON.stringify(step)}; ${advice}`);
   }
   if (others.length === 0) return first;
-  const places = [first, ...others].map(({ index }) => index).join(", ");
-  throw invalidField("step", `several steps have this name: choose by number, such as ${places}`);
+  const indexes = [first, ...others].map(({ index }) => index).join(", ");
+  throw invalidField("step", `several steps have this name: choose by number, such as ${indexes}`);
 }

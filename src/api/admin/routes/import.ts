@@ -10,8 +10,8 @@ import { additionalHeadersSchema, connectionOf } from "../deployment-request.ts"
 import { discoverDeployment } from "../discovery.ts";
 import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
 import { routeWith } from "../route.ts";
-import { connectionFacts } from "../route-facts.ts";
-import { requireFollowed } from "./rules.ts";
+import { connectionAuditDetails } from "../route-facts.ts";
+import { requireRulesApplied } from "./rules.ts";
 
 export interface ImportServices {
   readonly imports: Pick<ImportService, keyof ImportService>;
@@ -61,7 +61,7 @@ const advance = route({
   async handle({ params, body }, { imports, awaitLimits }) {
     await imports.advance({ id: importIdOf(params), ...body });
     // Queued calls are imported next, so the limits and pauses imported so far must be in force.
-    if (body.stage === "copying") await requireFollowed(awaitLimits);
+    if (body.stage === "copying") await requireRulesApplied(awaitLimits);
     return { status: 204 };
   },
 });
@@ -87,7 +87,7 @@ const deployment = route({
   bodySize: "lists",
   replies: { 204: "The deployment is registered" },
   errors: [400, 409, 500, 503],
-  records: ({ body }) => connectionFacts(body),
+  records: ({ body }) => connectionAuditDetails(body),
   async handle(request, services) {
     const { params, body } = request;
     const id = deploymentIdOf(params["deployment"]);
@@ -118,7 +118,7 @@ const rows = route({
   records: "path",
   async handle({ params, body }, { imports }) {
     const count = await imports.store(importIdOf(params), body);
-    return { status: 204, recorded: { facts: { rows: count } } };
+    return { status: 204, recorded: { details: { rows: count } } };
   },
 });
 

@@ -11,11 +11,11 @@ import type { AdminServices } from "../admin-services.ts";
 import { queryNumber } from "../request-body.ts";
 import { route, routeWith } from "../route.ts";
 import { printFilter } from "../route-facts.ts";
-import { addAbout } from "../views/add-about.ts";
-import { describeList, explainCauses, removedIn } from "../views/describe-listed.ts";
+import { addPayloadSummaries } from "../views/add-about.ts";
+import { describeList, explainCauses, removedDeploymentIds } from "../views/describe-listed.ts";
 import { causesOfStalls } from "../views/stall-causes.ts";
 import type { LimitUsageServices } from "./limit-usage.ts";
-import { NOT_MODIFIED, replyLive, wait } from "./reply-live.ts";
+import { NOT_MODIFIED, replyWithLongPoll, waitParameterSchema } from "./reply-live.ts";
 
 const LIMIT_DEFAULT = 100;
 const LIMIT_MAX = 500;
@@ -42,7 +42,7 @@ const getSummary = route({
   path: "/stet/summary",
   operationId: "get_summary",
   summary: "Count all invocations, and name what is wrong or stuck",
-  query: z.object({ wait }),
+  query: z.object({ wait: waitParameterSchema }),
   replies: {
     200: "Counts, pace of handlers, deployments in use, and causes of trouble",
     304: NOT_MODIFIED,
@@ -51,15 +51,15 @@ const getSummary = route({
 
   handle(request, services) {
     const answer = async (isRenewal: boolean, signal: AbortSignal) => {
-      const summary = await ask<Summary>(services, signal, {
+      const summary = await queryIndex<Summary>(services, signal, {
         kind: "summary",
-        removed: removedIn(services.registry.view()),
-        ...haste(request.query.wait, isRenewal),
+        removed: removedDeploymentIds(services.registry.view()),
+        ...freshnessOptions(request.query.wait, isRenewal),
       });
       const causes = await withNotes(services.trends.add(summary), request.identity, services);
       return explainCauses({ ...summary, causes }, services);
     };
-    return replyLive({ name: "summary", answer }, request, services);
+    return replyWithLongPoll({ name: "summary", answer }, request, services);
   },
 });
 
@@ -92,14 +92,21 @@ const getTraffic = route({
   path: "/stet/traffic",
   operationId: "get_traffic",
   summary: "See who calls which service, and where calls are blocked",
-  query: z.object({ wait }),
+  query: z.object({ wait: waitParameterSchema }),
   replies: { 200: "Calls from each source to each service", 304: NOT_MODIFIED },
   records: "nothing",
 
   handle(request, services) {
     const answer = (isRenewal: boolean, signal: AbortSignal) =>
-      ask<Traffic>(services, signal, { kind: "traffic", ...haste(request.query.wait, isRenewal) });
-    return replyLive({ name: "traffic", answer, ageMsMax: TRAFFIC_AGE_MS_MAX }, request, services);
+      queryIndex<Traffic>(services, signal, {
+        kind: "traffic",
+        ...freshnessOptions(request.query.wait, isRenewal),
+      });
+    return replyWithLongPoll(
+      { name: "traffic", answer, ageMsMax: TRAFFIC_AGE_MS_MAX },
+      request,
+      services,
+    );
   },
 });
 
@@ -127,7 +134,7 @@ const listInvocations = route({
     sort: z.enum(SORTS).default(SORTS[0]).describe("What comes first"),
     after: z.string().max(60).optional().describe("The next_page of the page before"),
     limit: queryNumber(1).max(LIMIT_MAX).default(LIMIT_DEFAULT),
-    wait,
+    wait: waitParameterSchema,
   }),
   replies: {
     200: "Invocations, how many match, and next_page unless these are the last",
@@ -139,23 +146,23 @@ const listInvocations = route({
     const { show, sort, after, limit } = request.query;
     const filter = parseFilter(show);
     if (!filter.ok) throw invalidField("show", filter.problem);
-    const question = { kind: "list", terms: filter.terms, sort, after, limit } as const;
+    const indexQuery = { kind: "list", terms: filter.terms, sort, after, limit } as const;
     const mayRead = viewOf(request.identity).seesPayloads;
     const notice = filter.terms.some(({ field }) => field === "contains") && ROLE_NOTICE;
     const hasAbout = mayRead && request.query.about === "true";
     const answer = async (isRenewal: boolean, signal: AbortSignal) => {
-      const list = await ask<InvocationList>(services, signal, {
-        ...question,
-        ...haste(request.query.wait, isRenewal),
+      const list = await queryIndex<InvocationList>(services, signal, {
+        ...indexQuery,
+        ...freshnessOptions(request.query.wait, isRenewal),
       });
       const described = await describeList(list, services);
       if (!mayRead) return { ...described, searches_payloads: false, ...notice };
-      return hasAbout ? addAbout(described, filter.terms, services) : described;
+      return hasAbout ? addPayloadSummaries(described, filter.terms, services) : described;
     };
     // The cache key includes `mayRead`, so clients that may not read payloads never share a
     // response with those that may.
-    const name = JSON.stringify({ ...question, mayRead, hasAbout });
-    return replyLive({ name, answer }, request, services);
+    const name = JSON.stringify({ ...indexQuery, mayRead, hasAbout });
+    return replyWithLongPoll({ name, answer }, request, services);
   },
 });
 
@@ -175,27 +182,27 @@ async function withNotes<T extends { readonly fingerprint: string }>(
 }
 
 /**
- * Returns the freshness options of an index query. A client that sets `wait` is polling. A refresh
+ * Returns the freshness options of an index query. A client that sets `waitParameterSchema` is polling. A refresh
  * does not wait for the index, since the client already has a response.
  */
-function haste(waitMs: number | undefined, isRenewal: boolean) {
+function freshnessOptions(waitMs: number | undefined, isRenewal: boolean) {
   return { isRenewal: waitMs !== undefined, patienceMs: isRenewal ? 0 : waitMs };
 }
 
-async function ask<T>(
+async function queryIndex<T>(
   { introspection }: AdminServices,
   signal: AbortSignal,
-  question: IndexQuery,
+  indexQuery: IndexQuery,
 ): Promise<T> {
   if (introspection === undefined) {
     throw new AdminError("QUERY_UNAVAILABLE", "This node keeps no index of invocations");
   }
   try {
-    return decodeJson<T>(await introspection.ask(question, { signal }));
+    return decodeJson<T>(await introspection.ask(indexQuery, { signal }));
   } catch (error) {
     if (!(error instanceof ServerError)) throw error;
     throw new AdminError(error.code, error.message, { cause: error });
   }
 }
 
-export const invocationLists = [getSummary, getOutlook, getTraffic, listInvocations];
+export const invocationListRoutes = [getSummary, getOutlook, getTraffic, listInvocations];

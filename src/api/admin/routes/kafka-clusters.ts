@@ -6,7 +6,7 @@ import { findIneffectiveProperties, type GuardedKafkaCluster } from "#connectors
 import { subscriptionBody } from "#connectors/subscriptions/describe";
 import { AdminError } from "../admin-error.ts";
 import { routeWith } from "../route.ts";
-import { kafkaFacts } from "../route-facts.ts";
+import { kafkaAuditDetails } from "../route-facts.ts";
 import type { ChangeFeedServices } from "./change-feed.ts";
 import type { EventServices } from "./events.ts";
 import type { SubscriptionServices } from "./subscriptions.ts";
@@ -87,7 +87,7 @@ const createCluster = route({
   replies: { 201: "The cluster; info names the properties that have no effect" },
   errors: [400, 409, 422],
   bodySize: "lists",
-  records: ({ body }) => ({ target: [body.name], ...kafkaFacts(body.properties) }),
+  records: ({ body }) => ({ target: [body.name], ...kafkaAuditDetails(body.properties) }),
 
   async handle({ body }, { kafkaClusters }) {
     const created = await kafkaClusters.create(body.name, body.properties);
@@ -126,7 +126,7 @@ const updateCluster = route({
   replies: { 200: "The cluster; its subscriptions connect again" },
   errors: [400, 404, 409, 422],
   bodySize: "lists",
-  records: ({ body }) => kafkaFacts(body.properties),
+  records: ({ body }) => kafkaAuditDetails(body.properties),
 
   async handle({ params, body }, { kafkaClusters }) {
     const updated = await kafkaClusters.update(params["name"] ?? "", body.properties);

@@ -15,7 +15,7 @@ import { seesLimit } from "#security/permissions/rule-limits";
 import { viewOf } from "#security/permissions/view";
 import type { AdminServices } from "../admin-services.ts";
 import { routeWith } from "../route.ts";
-import { unlessSilent } from "../views/limit-waits.ts";
+import { unlessUnavailable } from "../views/limit-waits.ts";
 
 export interface LimitUsageServices {
   readonly limitUsage: {
@@ -26,7 +26,7 @@ export interface LimitUsageServices {
      * Queries the coordinator partitions of limits. The results are not filtered by what the client
      * may see.
      */
-    readonly homes: PartitionInspection;
+    readonly coordinators: PartitionInspection;
   };
 }
 
@@ -71,18 +71,20 @@ export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
     const { limits } = viewOf(identity);
     const isShared = limits && findSharedLimits(registry.view());
     const isSeen = (path: string) => isShared === undefined || seesLimit(limits, path, isShared);
-    const asked = query.rule && hashPattern(query.rule);
-    const isAsked = (pattern: string | null) => (asked ?? pattern) === pattern;
+    const requestedPattern = query.rule && hashPattern(query.rule);
+    const isRequested = (pattern: string | null) => (requestedPattern ?? pattern) === pattern;
     const uses = new RuleUses(query.levels);
     for await (const page of limitUsage.levels()) {
       if (signal.aborted) break;
-      uses.add(page.filter(({ rule, path }) => isAsked(rule) && isSeen(path)));
+      uses.add(page.filter(({ rule, path }) => isRequested(rule) && isSeen(path)));
     }
-    const asking = { levels: fullestLevels(uses.all), grantsMax: query.holders };
+    const holderQuery = { levels: fullestLevels(uses.all), grantsMax: query.holders };
     const holders =
       query.holders > 0
-        ? await unlessSilent(
-            queryHolders(limitUsage.homes, asking, (call) => isWithinRestrictions(limits, call)),
+        ? await unlessUnavailable(
+            queryHolders(limitUsage.coordinators, holderQuery, (call) =>
+              isWithinRestrictions(limits, call),
+            ),
           )
         : undefined;
     const history = await limitUsage.history();
@@ -96,7 +98,7 @@ export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
         written: texts.get(use.pattern),
         levels: use.levels.map((level) => ({ ...level, holders: holders?.get(level.path) })),
       })),
-      history: history.filter(({ pattern }) => isAsked(pattern) && isSeen(pattern)),
+      history: history.filter(({ pattern }) => isRequested(pattern) && isSeen(pattern)),
       history_step_ms: HISTORY_STEP_MS,
     };
     return { status: 200, json: usage };

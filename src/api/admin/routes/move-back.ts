@@ -5,17 +5,17 @@ import type { SchemaSnapshot } from "#runtime/schema/index";
 import { isRunning, lastChangeOf, type Release } from "#runtime/schema/release";
 import { requireRelease } from "#runtime/schema/release-changes";
 import { AdminError } from "../admin-error.ts";
-import { askThrough } from "../ask-rows.ts";
-import { findLeft } from "../left-invocations.ts";
+import { rowQueryOf } from "../ask-rows.ts";
+import { findLeftInvocations } from "../left-invocations.ts";
 import { MoveBack } from "../move-back.ts";
 import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
-import { requireChecking } from "../replay-check.ts";
+import { requireReplayCheckAllowed } from "../replay-check.ts";
 import { route } from "../route.ts";
-import { RELEASES } from "./releases.ts";
+import { RELEASES_PATH } from "./releases.ts";
 
 export const moveBackRoute = route({
   method: "POST",
-  path: `${RELEASES}/{deployment}/move-back`,
+  path: `${RELEASES_PATH}/{deployment}/move-back`,
   operationId: "move_back_invocations",
   access: "change",
   subject: "deployments",
@@ -35,19 +35,22 @@ export const moveBackRoute = route({
 
   async handle(request, services) {
     const { params, body, identity, signal } = request;
-    const ask = askThrough(requireChecking(services, identity), signal);
+    const ask = rowQueryOf(requireReplayCheckAllowed(services, identity), signal);
     const id = deploymentIdOf(params["deployment"]);
     const after = body.after === undefined ? undefined : invocationIdOf(body.after);
     const release = requireWithdrawn(await services.registry.latest(), id);
-    const { page, remaining } = await findLeft(ask, release, { after, limit: body.limit });
-    const wish = { isDryRun: body.dry_run, resumesPaused: body.resume_paused };
-    const invocations = await new MoveBack(services, request, ask).run(page, wish);
+    const { page, remaining } = await findLeftInvocations(ask, release, {
+      after,
+      limit: body.limit,
+    });
+    const options = { isDryRun: body.dry_run, resumesPaused: body.resume_paused };
+    const invocations = await new MoveBack(services, request, ask).run(page, options);
     const next = remaining === 0 ? null : (page.at(-1)?.id ?? null);
     const moved = invocations.filter(({ outcome }) => outcome === "moved").map((each) => each.id);
     return {
       status: 200,
       json: { invocations, remaining, next } satisfies MoveBackReply,
-      recorded: { facts: { moved } },
+      recorded: { details: { moved } },
     };
   },
 });

@@ -7,9 +7,9 @@ import type { AdminServices } from "../admin-services.ts";
 import { withoutAnswered } from "../bulk/answered-calls.ts";
 import { InvocationFinder } from "../bulk/invocation-finder.ts";
 import { OperationRun } from "../bulk/operation-run.ts";
-import { countSelected, preview } from "../bulk/preview.ts";
-import type { Selection } from "../bulk/selection.ts";
-import { type MakeRequest, runOne, VERBS } from "../bulk/verbs.ts";
+import { countSelected, previewOperation } from "../bulk/preview.ts";
+import type { InvocationSelection } from "../bulk/selection.ts";
+import { type MakeOperationRequest, runInvocationOperation, VERBS } from "../bulk/verbs.ts";
 import { deploymentChoiceOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
 import { printFilter } from "../route-facts.ts";
@@ -61,7 +61,7 @@ const startOperation = route({
   async handle({ body, signal }, services) {
     const { verb, deployment, at_most: most = Number.POSITIVE_INFINITY } = body;
     const { introspection, clock, pause, logger, random, operations } = services;
-    const makeRequest: MakeRequest = VERBS[verb];
+    const makeRequest: MakeOperationRequest = VERBS[verb];
     // Refuse a malformed `deployment` once here, not for each invocation.
     deploymentChoiceOf(deployment, "keep", "request field");
     const requestFor = (id: InvocationId) => makeRequest(id, deployment);
@@ -72,7 +72,7 @@ const startOperation = route({
     }
     const finder = new InvocationFinder(introspection, signal, { onlyRuns });
     if (body.dry_run) {
-      return { status: 200, json: await preview({ verb, selection, finder, requestFor }) };
+      return { status: 200, json: await previewOperation({ verb, selection, finder, requestFor }) };
     }
     const matching = await countSelected(selection, finder);
     if (matching > most) {
@@ -87,7 +87,7 @@ const startOperation = route({
       finder,
       perSecond: body.per_second,
       matching,
-      change: (invocationId) => runOne(requestFor(invocationId), services),
+      change: (invocationId) => runInvocationOperation(requestFor(invocationId), services),
       clock,
       pause,
       logger,
@@ -150,7 +150,7 @@ const stopOperation = route({
 async function selectionOf(
   { show, ids, failed_in: failedIn }: OperationBody,
   { operations }: Pick<AdminServices, "operations">,
-): Promise<Selection> {
+): Promise<InvocationSelection> {
   const ways = [show, ids, failedIn].filter((way) => way !== undefined);
   if (ways.length !== 1) {
     throw new AdminError("INVALID_ARGUMENT", "Give one of 'show', 'ids' and 'failed_in'");

@@ -5,7 +5,7 @@ import { findDeployment, requireRepeatable, type SchemaSnapshot } from "#runtime
 import { currentReleaseOf } from "#runtime/schema/release-changes";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { followDeclaredLimits, followExpiry } from "../declared-limits.ts";
+import { awaitDeclaredLimits, awaitExpiryChange } from "../declared-limits.ts";
 import { servicesOf } from "../deployment-body.ts";
 import {
   additionalHeadersSchema,
@@ -15,10 +15,10 @@ import {
 import { discoverDeployment } from "../discovery.ts";
 import { changeWithForecast } from "../expiry-forecast.ts";
 import { withMissedCalls } from "../missed-calls.ts";
-import { releaseSchema, wishOf } from "../release-request.ts";
+import { releaseOptionsOf, releaseSchema } from "../release-request.ts";
 import { requireReplay } from "../replay-check.ts";
 import { type RouteReply, route } from "../route.ts";
-import { connectionFacts } from "../route-facts.ts";
+import { connectionAuditDetails } from "../route-facts.ts";
 
 type Outcome = Awaited<ReturnType<AdminServices["registry"]["registerDeployment"]>>;
 
@@ -61,7 +61,7 @@ export const registerDeployment = route({
   bodySize: "lists",
   dryRun: { in: "body", as: "dry_run" },
   records: ({ body }) => ({
-    ...connectionFacts(body),
+    ...connectionAuditDetails(body),
     force: body.force || undefined,
     ...body.release,
   }),
@@ -80,10 +80,10 @@ export const registerDeployment = route({
     const isForced = body.force ?? apiVersion === 2;
     const snapshot = registry.view();
     const known = findDeployment(snapshot.document, connection, registry.routingHeaders);
-    const release = body.release ? wishOf(body.release) : undefined;
+    const release = body.release ? releaseOptionsOf(body.release) : undefined;
     if (known !== undefined && !isForced) {
       requireRepeatable(snapshot.document, known, release);
-      if (!body.dry_run) await followDeclaredLimits(services, known.services, snapshot);
+      if (!body.dry_run) await awaitDeclaredLimits(services, known.services, snapshot);
       return reply(
         { outcome: "unchanged", deployment: known, snapshot, before: snapshot },
         apiVersion,
@@ -110,8 +110,8 @@ export const registerDeployment = route({
       return { ...done, snapshot, stored: done.snapshot };
     });
     services.noteDeploymentChange();
-    if (!body.dry_run) await followDeclaredLimits(services, outcome.deployment.services, snapshot);
-    if (!body.dry_run) await followExpiry(services, snapshot);
+    if (!body.dry_run) await awaitDeclaredLimits(services, outcome.deployment.services, snapshot);
+    if (!body.dry_run) await awaitExpiryChange(services, snapshot);
     return reply({ ...outcome, snapshot: stored, before: snapshot }, apiVersion, services);
   },
 });

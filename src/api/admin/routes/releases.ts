@@ -13,10 +13,10 @@ import {
   requireRelease,
 } from "#runtime/schema/release-changes";
 import type { AdminServices } from "../admin-services.ts";
-import { followDeclaredLimits, followExpiry } from "../declared-limits.ts";
+import { awaitDeclaredLimits, awaitExpiryChange } from "../declared-limits.ts";
 import { changeWithForecast } from "../expiry-forecast.ts";
 import { deploymentIdOf } from "../path-parameters.ts";
-import { releaseSchema, wishOf } from "../release-request.ts";
+import { releaseOptionsOf, releaseSchema } from "../release-request.ts";
 import { queryBoolean } from "../request-body.ts";
 import { routeWith } from "../route.ts";
 
@@ -26,7 +26,7 @@ export interface ReleaseServices extends AdminServices {
 
 const route = routeWith<ReleaseServices>();
 
-export const RELEASES = "/stet/releases";
+export const RELEASES_PATH = "/stet/releases";
 const about = { subject: "deployments", tag: "deployment", refusesBodyIn: "json" } as const;
 
 /**
@@ -47,7 +47,7 @@ async function inspected({ releases }: ReleaseServices, release: Release): Promi
 const listReleases = route({
   ...about,
   method: "GET",
-  path: RELEASES,
+  path: RELEASES_PATH,
   operationId: "list_releases",
   access: "read",
   summary: "List the running releases with their figures, and the last ones that have ended",
@@ -68,7 +68,7 @@ const listReleases = route({
 const getRelease = route({
   ...about,
   method: "GET",
-  path: `${RELEASES}/{deployment}`,
+  path: `${RELEASES_PATH}/{deployment}`,
   operationId: "get_release",
   access: "read",
   summary: "Get the last release of a deployment",
@@ -87,7 +87,7 @@ const getRelease = route({
 const changeRelease = route({
   ...about,
   method: "PATCH",
-  path: `${RELEASES}/{deployment}`,
+  path: `${RELEASES_PATH}/{deployment}`,
   operationId: "change_release",
   access: "change",
   summary: "Give a running release another share, other steps or other limits",
@@ -100,7 +100,7 @@ const changeRelease = route({
     const id = deploymentIdOf(params["deployment"]);
     const { fingerprint } = services.registry;
     const { document } = await services.registry.changeReleases((before, nowMs) =>
-      adjustRelease(before, { id, requested: wishOf(body), fingerprint }, nowMs),
+      adjustRelease(before, { id, requested: releaseOptionsOf(body), fingerprint }, nowMs),
     );
     return { status: 200, json: await inspected(services, requireRelease(document, id)) };
   },
@@ -110,7 +110,7 @@ function ending(to: "promoted" | "rolled-back", names: { verb: string; id: strin
   return route({
     ...about,
     method: "POST",
-    path: `${RELEASES}/{deployment}/${names.verb}`,
+    path: `${RELEASES_PATH}/{deployment}/${names.verb}`,
     operationId: names.id,
     access: "change",
     summary: names.text,
@@ -143,8 +143,8 @@ function ending(to: "promoted" | "rolled-back", names: { verb: string; id: strin
       if (plan.isDryRun) return { status: 200, json: { ...describeRelease(release), expiry } };
       const json = { ...(await inspected(services, release)), expiry };
       if (isPromoted) {
-        await followDeclaredLimits(services, snapshot.storedDeployment(id)?.services ?? [], before);
-        await followExpiry(services, before);
+        await awaitDeclaredLimits(services, snapshot.storedDeployment(id)?.services ?? [], before);
+        await awaitExpiryChange(services, before);
       }
       return { status: 200, json };
     },

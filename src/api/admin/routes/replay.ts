@@ -6,7 +6,7 @@ import { discoverDeployment } from "../discovery.ts";
 import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
 import { checkReplay, REPLAYED_CALLS, type ReplayCheck } from "../replay-check.ts";
 import { route } from "../route.ts";
-import { connectionFacts, placeOf } from "../route-facts.ts";
+import { addressWithoutQuery, connectionAuditDetails } from "../route-facts.ts";
 
 const SAMPLE_MAX = 10_000;
 const IDS_MAX = 1_000;
@@ -42,8 +42,10 @@ export const replay = route({
   bodySize: "lists",
   records: ({ body }, { registry }) => ({
     target: [body.deployment],
-    ...connectionFacts(body),
-    ...(body.deployment && { to: placeOf(registry.view().storedDeployment(body.deployment)?.uri) }),
+    ...connectionAuditDetails(body),
+    ...(body.deployment && {
+      to: addressWithoutQuery(registry.view().storedDeployment(body.deployment)?.uri),
+    }),
     services: body.services,
     invocations: body.invocations,
   }),

@@ -5,12 +5,12 @@
 import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";
 import type { RouteReply, RouteRequest } from "../route.ts";
-import { isKnown, type LiveQuestion } from "../views/live-answers.ts";
+import { type LiveQuery, matchesIfNoneMatch } from "../views/live-answers.ts";
 
 const WAIT_MS_MAX = 60_000;
 
-/** Schema of the query parameter `wait` of a long-polling route. */
-export const wait = durationSchema().describe(
+/** Schema of the query parameter `waitParameterSchema` of a long-polling route. */
+export const waitParameterSchema = durationSchema().describe(
   "With if-none-match: how long to wait for another answer, such as 30s; a minute at most. " +
     "Without: how long to wait for the index, a second at most",
 );
@@ -20,22 +20,22 @@ export const NOT_MODIFIED = "The client has this answer: it has sent its etag as
 type LiveRequest = RouteRequest<{ readonly wait?: number | undefined }, unknown>;
 
 /**
- * Responds immediately or, if the client sent an ETag and `wait`, as soon as the response differs
+ * Responds immediately or, if the client sent an ETag and `waitParameterSchema`, as soon as the response differs
  * from the client's. Responds with 304 if it does not change in time.
  */
-export async function replyLive(
-  question: LiveQuestion,
+export async function replyWithLongPoll(
+  liveQuery: LiveQuery,
   { query, ifNoneMatch: known, signal }: LiveRequest,
   { live }: AdminServices,
 ): Promise<RouteReply> {
   const waitMs = Math.min(query.wait ?? 0, WAIT_MS_MAX);
   const isWaiting = known !== undefined && waitMs > 0;
   const found = await (isWaiting
-    ? live.next(question, { known, waitMs, signal })
-    : live.answer(question, query.wait !== undefined, signal));
+    ? live.next(liveQuery, { known, waitMs, signal })
+    : live.answer(liveQuery, query.wait !== undefined, signal));
   // Without `no-store`, browsers show a cached response when the user goes back or restores a tab.
   const headers = { "cache-control": "no-store", etag: found?.etag ?? known ?? "" };
-  if (found === undefined || (known !== undefined && isKnown(found, known)))
+  if (found === undefined || (known !== undefined && matchesIfNoneMatch(found, known)))
     return { status: 304, headers };
   const { bytes } = found;
   return { status: 200, bytes, headers: { "content-type": "application/json", ...headers } };

@@ -8,8 +8,8 @@ import { toAdminError } from "../error-mapping.ts";
 import { operationOutcome, outcomeOrThrow } from "../invocation-operation.ts";
 import { deploymentChoiceOf, invocationIdOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
-import { ask } from "../views/inspectors.ts";
-import type { KeptState, KeptStateQuestion } from "../views/kept-state.ts";
+import { queryPartition } from "../views/inspectors.ts";
+import type { KeptStateComparison, KeptStateQuery } from "../views/kept-state.ts";
 import { payloadOf } from "./call-handler.ts";
 import { findStep, resultFields, resultOf, stepField } from "./given-results.ts";
 import { readInvocation } from "./view-invocation.ts";
@@ -104,17 +104,18 @@ export const rerunInvocation = route({
  */
 async function requireSameState(
   { inspection }: AdminServices,
-  question: KeptStateQuestion,
+  query: KeptStateQuery,
   checksAtStart: boolean,
 ): Promise<void> {
-  const partitionId = inspection.partitionOf(question.id);
-  const answer = await ask(inspection, "console.kept-state", { partitionId, ...question }).catch(
-    (error: unknown) => {
-      // A leader that runs the previous version does not support this query.
-      if (checksAtStart || toAdminError(error)?.code !== "PARTITION_UNAVAILABLE") throw error;
-    },
-  );
-  const kept = answer === undefined ? undefined : decodeJson<KeptState>(answer);
+  const partitionId = inspection.partitionOf(query.id);
+  const answer = await queryPartition(inspection, "console.kept-state", {
+    partitionId,
+    ...query,
+  }).catch((error: unknown) => {
+    // A leader that runs the previous version does not support this query.
+    if (checksAtStart || toAdminError(error)?.code !== "PARTITION_UNAVAILABLE") throw error;
+  });
+  const kept = answer === undefined ? undefined : decodeJson<KeptStateComparison>(answer);
   if (kept !== undefined && kept.differences.length > 0) {
     const lines = [
       "Nothing was started: the state has changed since the kept steps used it.",

@@ -21,7 +21,7 @@ export interface RuleServices {
    * Waits until all partitions have applied the rules. Returns the partitions that have not by the
    * timeout.
    */
-  readonly awaitLimits: (patienceMs: number) => Promise<readonly number[]>;
+  readonly awaitLimits: (timeoutMs: number) => Promise<readonly number[]>;
 }
 
 type Services = RuleServices & { readonly registry: SchemaRegistry };
@@ -145,7 +145,7 @@ async function writeRules(
   const written = await rules.put(writes, { isDryRun });
   const namesFlow = writes.some(({ flow }) => Object.keys(flow).length > 0);
   if (!isDryRun) {
-    await (namesFlow ? requireFollowed(awaitLimits) : awaitLimits(BRIEF_FOLLOW_WAIT_MS));
+    await (namesFlow ? requireRulesApplied(awaitLimits) : awaitLimits(BRIEF_FOLLOW_WAIT_MS));
   }
   const all = new Map([...rules.view().rules, ...written].map((rule) => [rule.pattern, rule]));
   const warnings = new ServiceReports(registry.view(), [...all.values()]).ofRules(written);
@@ -227,9 +227,9 @@ const putRuleSet = route({
     }));
     const isDryRun = query.dry_run === true;
     const set = { name, rules: declared, isReplacing: query.replace === true };
-    const { document: book, changes } = await rules.apply(set, { isDryRun });
-    if (!isDryRun) await requireFollowed(awaitLimits);
-    const warnings = new ServiceReports(registry.view(), book.rules).ofAllRules();
+    const { document: ruleList, changes } = await rules.apply(set, { isDryRun });
+    if (!isDryRun) await requireRulesApplied(awaitLimits);
+    const warnings = new ServiceReports(registry.view(), ruleList.rules).ofAllRules();
     return { status: 200, json: { changes, warnings } };
   },
 });
@@ -239,7 +239,7 @@ const putRuleSet = route({
  *
  * @throws ServerError `PARTITION_UNAVAILABLE` if a partition has not applied them in time
  */
-export async function requireFollowed(awaitLimits: RuleServices["awaitLimits"]): Promise<void> {
+export async function requireRulesApplied(awaitLimits: RuleServices["awaitLimits"]): Promise<void> {
   const [partitionId] = await awaitLimits(FOLLOW_WAIT_MS);
   if (partitionId === undefined) return;
   const text = `The change is stored, but partition ${partitionId} does not follow it yet`;

@@ -6,13 +6,18 @@ import { mayUse, seesPayloads } from "#security/permissions/roles";
 import { invalidField } from "../admin-error.ts";
 import { queryBoolean, queryNumber } from "../request-body.ts";
 import { route } from "../route.ts";
-import { carryOut, planSet } from "../schedules/apply-set.ts";
-import { pauseMany } from "../schedules/pause-many.ts";
-import { printSchedule, printWithTimes } from "../schedules/print-schedule.ts";
-import { readDuration, readEnd, readSchedule, readTime } from "../schedules/read-schedule.ts";
+import { applyScheduleSetPlan, planScheduleSet } from "../schedules/apply-set.ts";
+import { pauseOrResumeSchedules } from "../schedules/pause-many.ts";
+import { printSchedule, printScheduleWithUpcoming } from "../schedules/print-schedule.ts";
+import { readDuration, readEndTime, readSchedule, readTime } from "../schedules/read-schedule.ts";
 import { scheduleSchema } from "../schedules/schedule-body.ts";
-import { change, contextOf, find, put } from "../schedules/stored-schedules.ts";
-import { LINES_TYPE, tellProgress } from "../schedules/tell-progress.ts";
+import {
+  changeSchedule,
+  findSchedule,
+  putSchedule,
+  scheduleContextOf,
+} from "../schedules/stored-schedules.ts";
+import { applyWithProgress, NDJSON_CONTENT_TYPE } from "../schedules/tell-progress.ts";
 
 const PATH = "/stet/schedules/{name}";
 const PAGE_DEFAULT = 100;
@@ -71,8 +76,8 @@ const getSchedule = route({
   records: "path",
 
   async handle({ params, identity }, services) {
-    const status = await find(services, params["name"] ?? "");
-    return { status: 200, json: printWithTimes(shownTo(identity, status)) };
+    const status = await findSchedule(services, params["name"] ?? "");
+    return { status: 200, json: printScheduleWithUpcoming(shownTo(identity, status)) };
   },
 });
 
@@ -104,8 +109,11 @@ const createSchedule = route({
   records: ({ body }) => ({ target: [body.name, body.scope], call: body.call }),
 
   async handle({ body, query }, services) {
-    await put(services, readSchedule(body, contextOf(services, query.force)), 0);
-    return { status: 201, json: printWithTimes(await find(services, body.name)) };
+    await putSchedule(services, readSchedule(body, scheduleContextOf(services, query.force)), 0);
+    return {
+      status: 201,
+      json: printScheduleWithUpcoming(await findSchedule(services, body.name)),
+    };
   },
 });
 
@@ -135,9 +143,9 @@ const replaceSchedule = route({
     if (body.name !== undefined && body.name !== name) {
       throw invalidField("name", `the path says "${name}"`);
     }
-    const definition = readSchedule({ ...body, name }, contextOf(services, query.force));
-    await put(services, definition, query.revision);
-    return { status: 200, json: printWithTimes(await find(services, name)) };
+    const definition = readSchedule({ ...body, name }, scheduleContextOf(services, query.force));
+    await putSchedule(services, definition, query.revision);
+    return { status: 200, json: printScheduleWithUpcoming(await findSchedule(services, name)) };
   },
 });
 
@@ -153,7 +161,7 @@ const deleteSchedule = route({
   records: "path",
 
   async handle({ params }, services) {
-    await change(services, params["name"] ?? "", { kind: "delete" });
+    await changeSchedule(services, params["name"] ?? "", { kind: "delete" });
     return { status: 204 };
   },
 });
@@ -177,8 +185,8 @@ const pauses = (["pause", "resume"] as const).map((kind) =>
 
     async handle({ params }, services) {
       const { name = "" } = params;
-      await change(services, name, { kind });
-      return { status: 200, json: printWithTimes(await find(services, name)) };
+      await changeSchedule(services, name, { kind });
+      return { status: 200, json: printScheduleWithUpcoming(await findSchedule(services, name)) };
     },
   }),
 );
@@ -202,7 +210,10 @@ const jointPauses = (["pause", "resume"] as const).map((kind) =>
     records: ({ query }) => ({ target: [query.set] }),
 
     async handle({ query: { set }, signal }, services) {
-      return { status: 200, json: await pauseMany(services, { kind, set }, { signal }) };
+      return {
+        status: 200,
+        json: await pauseOrResumeSchedules(services, { kind, set }, { signal }),
+      };
     },
   }),
 );
@@ -219,7 +230,7 @@ const triggerSchedule = route({
   records: "path",
 
   async handle({ params }, services) {
-    const reply = await change(services, params["name"] ?? "", { kind: "trigger" });
+    const reply = await changeSchedule(services, params["name"] ?? "", { kind: "trigger" });
     if (reply.kind !== "submitted")
       return { status: 202, json: { invocation_id: null } satisfies TriggerScheduleReply };
     return {
@@ -251,17 +262,17 @@ const backfillSchedule = route({
 
   async handle({ params, body }, services) {
     const { name = "" } = params;
-    const { definition } = await find(services, name);
+    const { definition } = await findSchedule(services, name);
     const zone = definition.timing.kind === "cron" ? definition.timing.zone : "UTC";
     const startMs = readTime("start", body.start, zone);
     const nowMs = services.clock.nowMs();
     if (startMs > nowMs) throw invalidField("start", "it has not come yet");
-    const endMs = body.end === undefined ? nowMs : readEnd(body.end, zone);
+    const endMs = body.end === undefined ? nowMs : readEndTime(body.end, zone);
     if (endMs < startMs) throw invalidField("end", "it is before the start");
     if (endMs > nowMs) throw invalidField("end", "it has not come yet");
     const everyMs = readDuration("every", body.every);
-    await change(services, name, { kind: "backfill", startMs, endMs, everyMs });
-    return { status: 202, json: printWithTimes(await find(services, name)) };
+    await changeSchedule(services, name, { kind: "backfill", startMs, endMs, everyMs });
+    return { status: 202, json: printScheduleWithUpcoming(await findSchedule(services, name)) };
   },
 });
 
@@ -288,7 +299,7 @@ const putScheduleSet = route({
   replies: {
     200:
       "What was done to each schedule, or would be. " +
-      `With accept: ${LINES_TYPE} lines say how far it is`,
+      `With accept: ${NDJSON_CONTENT_TYPE} lines say how far it is`,
   },
   errors: [400, 404, 409, 503],
   bodySize: "payloads",
@@ -301,13 +312,17 @@ const putScheduleSet = route({
   async handle({ params, body, query, accept, signal }, services) {
     const { set = "" } = params;
     const declared = { set, bodies: body.schedules, isReplacing: query.replace === true };
-    const plan = await planSet(services, declared, contextOf(services, query.force));
+    const plan = await planScheduleSet(
+      services,
+      declared,
+      scheduleContextOf(services, query.force),
+    );
     const { changes } = plan;
     if (query.dry_run === true) return { status: 200, json: { changes } satisfies AppliedSet };
-    if (accept?.includes(LINES_TYPE)) {
-      return { status: 200, stream: tellProgress(plan, services, { signal }) };
+    if (accept?.includes(NDJSON_CONTENT_TYPE)) {
+      return { status: 200, stream: applyWithProgress(plan, services, { signal }) };
     }
-    await carryOut(plan, services, { signal });
+    await applyScheduleSetPlan(plan, services, { signal });
     return { status: 200, json: { changes } satisfies AppliedSet };
   },
 });

@@ -13,7 +13,7 @@ import type { Identity } from "#security/auth/identity";
 import { viewOf } from "#security/permissions/view";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { followDeclaredLimits } from "../declared-limits.ts";
+import { awaitDeclaredLimits } from "../declared-limits.ts";
 import { durationSchema } from "../duration-schema.ts";
 import { forecastChange } from "../expiry-forecast.ts";
 import { findService } from "../find-service.ts";
@@ -21,7 +21,7 @@ import { withMissedCalls } from "../missed-calls.ts";
 import { route } from "../route.ts";
 import { handlerBody, serviceBody } from "../service-body.ts";
 import { settingsOf } from "../views/service-settings.ts";
-import { requireFollowed } from "./rules.ts";
+import { requireRulesApplied } from "./rules.ts";
 
 const FIELDS_CHARACTERS_MAX = 2_000;
 const PATH = "/services/{service}";
@@ -147,8 +147,8 @@ export const modifyService = route({
     // Setting or withdrawing an expiry must be in force on all partitions before the response.
     const namesExpiry =
       withdrawn.length > 0 || PERSISTENT_SETTINGS.some((each) => body[each] !== undefined);
-    if (namesExpiry) await requireFollowed(services.awaitLimits);
-    else await followDeclaredLimits(services, [latest.service], before);
+    if (namesExpiry) await requireRulesApplied(services.awaitLimits);
+    else await awaitDeclaredLimits(services, [latest.service], before);
     const described = serviceBody(latest, snapshot, reportsFor(identity, services, snapshot));
     const [json] = await withMissedCalls(services, [described], { before, after: changed });
     return { status: 200, json };

@@ -12,7 +12,13 @@ import { ServerError } from "#core/errors/index";
 import type { FinishedSignIn } from "#security/oidc/sign-in-service";
 import { allRoles } from "#security/permissions/grants";
 import { AdminError } from "../admin-error.ts";
-import { attemptIn, forgetSignedIn, keepAttempt, keepSignedIn, tellProblem } from "../cookies.ts";
+import {
+  readSignInAttempt,
+  signedInCookies,
+  signedOutCookies,
+  signInAttemptCookie,
+  signInProblemCookie,
+} from "../cookies.ts";
 import { routeWith } from "../route.ts";
 import type { AccessServices } from "./access.ts";
 
@@ -67,7 +73,7 @@ const beginSignIn = route({
     return {
       status: 200,
       json: { location, attempt } satisfies SignInStart,
-      cookies: [keepAttempt(attempt, isEncrypted)],
+      cookies: [signInAttemptCookie(attempt, isEncrypted)],
     };
   },
 });
@@ -97,11 +103,14 @@ const finishSignIn = route({
     const answer = new URLSearchParams(given as [string, string][]);
     const isBrowser = accept?.includes("text/html") === true;
     try {
-      const finished = await signInsOf(services).finish(attemptIn(credentials.cookie), answer);
+      const finished = await signInsOf(services).finish(
+        readSignInAttempt(credentials.cookie),
+        answer,
+      );
       const { session, secret, page, isEncrypted } = finished;
       if (!isBrowser) return { status: 200, json: print(finished), recorded: signedIn(finished) };
       const seconds = Math.floor((session.expiresAtMs - session.createdAtMs) / 1_000);
-      const cookies = keepSignedIn(secret, session.name, { seconds, isEncrypted });
+      const cookies = signedInCookies(secret, session.name, { seconds, isEncrypted });
       return {
         status: 303,
         headers: { location: consolePage(page) },
@@ -113,7 +122,7 @@ const finishSignIn = route({
       return {
         status: 303,
         headers: { location: consolePage("") },
-        cookies: [tellProblem(error.message)],
+        cookies: [signInProblemCookie(error.message)],
         recorded: { error: error.code },
       };
     }
@@ -179,7 +188,7 @@ const signOut = route({
   async handle({ credentials, connection }, { oidc }) {
     const identity = await oidc?.sessions.identify({ headers: credentials, connection });
     await oidc?.sessions.endOf(credentials);
-    return { status: 204, cookies: forgetSignedIn(), recorded: { identity } };
+    return { status: 204, cookies: signedOutCookies(), recorded: { identity } };
   },
 });
 
@@ -205,7 +214,7 @@ function print({ session, secret }: FinishedSignIn): SignedIn {
 function signedIn({ session }: FinishedSignIn) {
   const { name, provider } = session;
   const roles = allRoles(session);
-  return { identity: { name, roles, proof: "provider" }, facts: { provider } } as const;
+  return { identity: { name, roles, proof: "provider" }, details: { provider } } as const;
 }
 
 /**

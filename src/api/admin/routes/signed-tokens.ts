@@ -156,7 +156,7 @@ const createLink = route({
       throw outsideLimits(limits);
     }
     const handlers = new HandlerCache(() => services.registry.view());
-    const asked = readLinkGrant(
+    const requested = readLinkGrant(
       action,
       { ...members, value: value === undefined ? undefined : printJson(value) },
       {
@@ -164,18 +164,21 @@ const createLink = route({
         isWorkflow: (name) => handlers.service(name)?.type === "workflow",
       },
     );
-    if (typeof asked === "string") throw new AdminError("INVALID_ARGUMENT", asked);
+    if (typeof requested === "string") throw new AdminError("INVALID_ARGUMENT", requested);
     // For a token with limits, this lookup also refuses an invocation outside those limits.
-    const { invocationId } = subjectOfLink(asked.target);
+    const { invocationId } = subjectOfLink(requested.target);
     const found = await services.partitions.progress({ invocationId, known: undefined });
-    const name = nameOfLink(asked.target);
+    const name = nameOfLink(requested.target);
     if (found === undefined) {
       throw new AdminError("INVOCATION_NOT_FOUND", `There is no invocation for '${name}'`);
     }
     if (found.state === "completed" && action !== "result") {
       throw new AdminError("INVOCATION_ALREADY_COMPLETED", `The invocation of '${name}' has ended`);
     }
-    const grant = { ...asked, expiresAtMs: limitExpiry(asked.expiresAtMs, identity, services) };
+    const grant = {
+      ...requested,
+      expiresAtMs: limitExpiry(requested.expiresAtMs, identity, services),
+    };
     const token = sign(shortenLink(grant, services.format()), services);
     return { status: 201, json: printLink(grant, token) satisfies CreatedLink };
   },
@@ -199,7 +202,7 @@ const rotateSigningKey = route({
     const copies = await services.copies.follow("access/signing-keys");
     requireCopiesCurrent(copies, "Signed links and tokens are revoked");
     const json: RotatedSigningKey = { generation };
-    return { status: 200, json, recorded: { facts: { generation } } };
+    return { status: 200, json, recorded: { details: { generation } } };
   },
 });
 

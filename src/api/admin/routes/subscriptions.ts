@@ -66,7 +66,7 @@ const create = route({
   async handle({ body: { id, source, sink, options } }, { subscriptions }) {
     const request = { id: id ?? undefined, source, sink, options: options ?? {} };
     const json = subscriptionBody(await subscriptions.create(request));
-    const recorded = { facts: { source: json.source } };
+    const recorded = { details: { source: json.source } };
     return { status: 201, json, headers: { location: `subscriptions/${json.id}` }, recorded };
   },
 });

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { AdminError, deploymentNotFound } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { followDeclaredLimits, followExpiry } from "../declared-limits.ts";
+import { awaitDeclaredLimits, awaitExpiryChange } from "../declared-limits.ts";
 import { deploymentDetails } from "../deployment-body.ts";
 import {
   additionalHeadersSchema,
@@ -14,7 +14,7 @@ import { withMissedCalls } from "../missed-calls.ts";
 import { deploymentIdOf } from "../path-parameters.ts";
 import { requireReplay } from "../replay-check.ts";
 import { type RouteReply, type RouteRequest, route } from "../route.ts";
-import { connectionFacts } from "../route-facts.ts";
+import { connectionAuditDetails } from "../route-facts.ts";
 
 const bodySchema = z.object({
   uri: z.string().nullish().describe("New address"),
@@ -44,7 +44,10 @@ export const updateDeployment = route({
   subject: "deployments",
   bodySize: "lists",
   dryRun: { in: "body", as: "dry_run" },
-  records: ({ body }) => ({ ...connectionFacts(body), overwrite: body.overwrite || undefined }),
+  records: ({ body }) => ({
+    ...connectionAuditDetails(body),
+    overwrite: body.overwrite || undefined,
+  }),
   handle(request, services) {
     return update(request, services);
   },
@@ -61,7 +64,10 @@ export const putDeployment = route({
   subject: "deployments",
   bodySize: "lists",
   dryRun: { in: "body", as: "dry_run" },
-  records: ({ body }) => ({ ...connectionFacts(body), overwrite: body.overwrite || undefined }),
+  records: ({ body }) => ({
+    ...connectionAuditDetails(body),
+    overwrite: body.overwrite || undefined,
+  }),
   handle(request, services) {
     if (request.apiVersion > 2) {
       const headers = { allow: "GET,HEAD,PATCH,DELETE" };
@@ -103,8 +109,8 @@ async function update(
   const updated = await changeWithForecast(services, plan, (isDryRun) =>
     registry.updateDeployment(change, isDryRun),
   );
-  if (!body.dry_run) await followDeclaredLimits(services, updated.deployment.services, snapshot);
-  if (!body.dry_run) await followExpiry(services, snapshot);
+  if (!body.dry_run) await awaitDeclaredLimits(services, updated.deployment.services, snapshot);
+  if (!body.dry_run) await awaitExpiryChange(services, snapshot);
   const details = deploymentDetails(updated.deployment, updated.snapshot, { rules });
   const changed = { before: snapshot, after: updated.snapshot };
   const described = await withMissedCalls(services, details.services, changed);

@@ -5,13 +5,13 @@ import { AdminError } from "../admin-error.ts";
 import type { AdminServices, QueryRunner } from "../admin-services.ts";
 import { invocationIdOf } from "../path-parameters.ts";
 import { type RouteReply, route } from "../route.ts";
-import { ask } from "../views/inspectors.ts";
+import { queryPartition } from "../views/inspectors.ts";
 
 /** Timeout for the optional statistics that the response adds to the invocation. */
-const PATIENCE_MS = 50;
+const USUAL_TIMING_TIMEOUT_MS = 50;
 
 /** Returns a 200 response for JSON that is already encoded. */
-export function writtenJson(bytes: Uint8Array): RouteReply {
+export function encodedJsonReply(bytes: Uint8Array): RouteReply {
   return { status: 200, bytes, headers: { "content-type": "application/json" } };
 }
 
@@ -26,7 +26,7 @@ export async function readInvocation(
   inspection: AdminServices["inspection"],
 ): Promise<InvocationView> {
   const partitionId = inspection.partitionOf(id);
-  const view = await ask(inspection, "console.invocation", { partitionId, id });
+  const view = await queryPartition(inspection, "console.invocation", { partitionId, id });
   if (view === undefined) throw unknownInvocation(id);
   return decodeJson<InvocationView>(view);
 }
@@ -59,7 +59,7 @@ async function findUsual(
   { id: except, service, handler }: InvocationView,
   introspection: QueryRunner | undefined,
 ): Promise<Pick<InvocationView, "usual">> {
-  const question = { kind: "usual", service, handler, except } as const;
-  const found = await introspection?.glance(question, PATIENCE_MS);
+  const query = { kind: "usual", service, handler, except } as const;
+  const found = await introspection?.glance(query, USUAL_TIMING_TIMEOUT_MS);
   return found === undefined ? {} : decodeJson(found);
 }

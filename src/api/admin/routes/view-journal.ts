@@ -3,9 +3,9 @@ import { AdminError, invalidField } from "../admin-error.ts";
 import { invocationIdOf } from "../path-parameters.ts";
 import { queryNumber } from "../request-body.ts";
 import { type Route, type RouteReply, route } from "../route.ts";
-import { ask } from "../views/inspectors.ts";
+import { queryPartition } from "../views/inspectors.ts";
 import { previewOf } from "../views/payload-preview.ts";
-import { unknownInvocation, writtenJson } from "./view-invocation.ts";
+import { encodedJsonReply, unknownInvocation } from "./view-invocation.ts";
 
 const STEPS_MAX = 5_000;
 const PREVIEW_DEFAULT = 120;
@@ -41,10 +41,10 @@ const viewJournal = route({
   async handle({ params, query: { from, limit, preview: previewBytes } }, { inspection }) {
     const id = invocationIdOf(params["invocation_id"]);
     const partitionId = inspection.partitionOf(id);
-    const question = { partitionId, id, from, limit, previewBytes };
-    const view = await ask(inspection, "console.journal", question);
+    const journalQuery = { partitionId, id, from, limit, previewBytes };
+    const view = await queryPartition(inspection, "console.journal", journalQuery);
     if (view === undefined) throw unknownInvocation(id);
-    return writtenJson(view);
+    return encodedJsonReply(view);
   },
 });
 
@@ -62,11 +62,16 @@ const payloadOf = (part: "input" | "result", summary: string): Route =>
       const index = Number(params["index"]);
       if (!Number.isSafeInteger(index) || index < 0) throw invalidField("index", "it is no number");
       const partitionId = inspection.partitionOf(id);
-      const payload = await ask(inspection, "console.payload", { partitionId, id, index, part });
+      const payload = await queryPartition(inspection, "console.payload", {
+        partitionId,
+        id,
+        index,
+        part,
+      });
       if (payload === undefined) {
         throw new AdminError("NOT_FOUND", `There is no ${part} of step ${index} of '${id}'`);
       }
-      return attachment(payload, `${id}-${index}-${part}`);
+      return attachmentReply(payload, `${id}-${index}-${part}`);
     },
   });
 
@@ -81,7 +86,7 @@ const CHUNK_BYTES = 64 * 1024;
 /**
  * Returns a user's payload as a download, so that no browser renders it as a page of this server.
  */
-export function attachment(payload: Uint8Array, name: string): RouteReply {
+export function attachmentReply(payload: Uint8Array, name: string): RouteReply {
   const headers = {
     "content-length": String(payload.length),
     "content-disposition": `attachment; filename="${name}.${endingOf(payload)}"`,

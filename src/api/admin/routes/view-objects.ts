@@ -5,14 +5,14 @@ import { formatTime, instanceOf, keyedPartitionKey, scopePartitionKey } from "#c
 import type { SchemaRegistry } from "#runtime/schema/index";
 import { AdminError, serviceNotFound } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { parsePlace, printPlace } from "../page-place.ts";
+import { parsePageCursor, printPageCursor } from "../page-place.ts";
 import { queryNumber } from "../request-body.ts";
 import { route } from "../route.ts";
-import { ask } from "../views/inspectors.ts";
-import type { ObjectsAnswer, ObjectsQuestion } from "../views/object-list.ts";
-import { NOT_MODIFIED, replyLive, wait } from "./reply-live.ts";
-import { writtenJson } from "./view-invocation.ts";
-import { attachment } from "./view-journal.ts";
+import { queryPartition } from "../views/inspectors.ts";
+import type { ObjectsQuery, ObjectsResponse } from "../views/object-list.ts";
+import { NOT_MODIFIED, replyWithLongPoll, waitParameterSchema } from "./reply-live.ts";
+import { encodedJsonReply } from "./view-invocation.ts";
+import { attachmentReply } from "./view-journal.ts";
 
 const PATH = "/stet/objects/{service}";
 const about = { subject: "state", keepsLimits: true, tag: "object" } as const;
@@ -37,7 +37,7 @@ const listObjects = route({
     scope,
     after: z.string().optional().describe("The next_page of the page before"),
     limit: queryNumber(1).max(PAGE_MAX).default(PAGE_DEFAULT),
-    wait,
+    wait: waitParameterSchema,
   }),
   replies: {
     200: "Objects, and next_page unless these are the last; a page may be empty",
@@ -49,10 +49,10 @@ const listObjects = route({
   async handle(request, services) {
     const { prefix, scope: wanted = null, limit, after } = request.query;
     const service = keyedServiceOf(request.params["service"], services.registry);
-    const place = parsePlace(after, services.inspection.allPartitionIds);
-    const search = { service, prefix, scope: wanted, limit, place };
+    const cursor = parsePageCursor(after, services.inspection.allPartitionIds);
+    const search = { service, prefix, scope: wanted, limit, cursor };
     const answer = (_: boolean, signal: AbortSignal) => findObjects(search, services, signal);
-    return replyLive({ name: JSON.stringify(search), answer }, request, services);
+    return replyWithLongPoll({ name: JSON.stringify(search), answer }, request, services);
   },
 });
 
@@ -63,11 +63,11 @@ interface ObjectSearch {
   readonly prefix: string;
   readonly scope: string | null;
   readonly limit: number;
-  readonly place: ReturnType<typeof parsePlace>;
+  readonly cursor: ReturnType<typeof parsePageCursor>;
 }
 
 async function findObjects(
-  { service, prefix, scope: wanted, limit: most, place }: ObjectSearch,
+  { service, prefix, scope: wanted, limit: most, cursor }: ObjectSearch,
   services: AdminServices,
   signal: AbortSignal,
 ): Promise<ObjectList> {
@@ -78,18 +78,18 @@ async function findObjects(
   const pageOf = (next_page: string | null): ObjectList => {
     return { as_of: formatTime(Math.floor(clock.nowMs())), objects, next_page };
   };
-  let { after } = place;
-  const home =
+  let { after } = cursor;
+  const owningPartitionId =
     wanted === null ? null : services.inspection.partitionOfKey(scopePartitionKey(wanted));
-  if (home !== null && home !== place.partitionIds[0]) after = null;
-  for (const partitionId of place.partitionIds.filter((id) => (home ?? id) === id)) {
+  if (owningPartitionId !== null && owningPartitionId !== cursor.partitionIds[0]) after = null;
+  for (const partitionId of cursor.partitionIds.filter((id) => (owningPartitionId ?? id) === id)) {
     const limit = most - objects.length;
     if (limit === 0 || clock.monotonicMs() > giveUpAtMs)
-      return pageOf(printPlace(partitionId, null));
-    const question = { partitionId, service, prefix, scope: wanted, after, limit };
-    const page = await readPage(question, services, bounds);
+      return pageOf(printPageCursor(partitionId, null));
+    const partitionQuery = { partitionId, service, prefix, scope: wanted, after, limit };
+    const page = await readPage(partitionQuery, services, bounds);
     objects.push(...page.objects);
-    if (page.next !== null) return pageOf(printPlace(partitionId, page.next));
+    if (page.next !== null) return pageOf(printPageCursor(partitionId, page.next));
     after = null;
   }
   return pageOf(null);
@@ -100,19 +100,19 @@ async function findObjects(
  * with limits a page ends only at an object within those limits, or at the end of the partition.
  */
 async function readPage(
-  question: ObjectsQuestion & { readonly partitionId: number },
+  partitionQuery: ObjectsQuery & { readonly partitionId: number },
   { inspection, clock }: AdminServices,
   { signal, endMs }: { readonly signal: AbortSignal; readonly endMs: number },
-): Promise<ObjectsAnswer> {
-  for (let { after } = question; ; ) {
+): Promise<ObjectsResponse> {
+  for (let { after } = partitionQuery; ; ) {
     if (signal.aborted) throw new AdminError("REQUEST_ABORTED", "The client has left");
-    const found = await ask(inspection, "console.objects", { ...question, after });
-    const page = decodeJson<ObjectsAnswer>(found ?? NOTHING);
+    const found = await queryPartition(inspection, "console.objects", { ...partitionQuery, after });
+    const page = decodeJson<ObjectsResponse>(found ?? NOTHING);
     if (page.isNextOutside !== true) return page;
     const last = page.objects.at(-1);
     if (last !== undefined) {
       const { key, scope } = last;
-      const next = instanceOf({ service: question.service, key, scope: scope ?? undefined });
+      const next = instanceOf({ service: partitionQuery.service, key, scope: scope ?? undefined });
       return { ...page, next };
     }
     if (clock.monotonicMs() > endMs) {
@@ -158,7 +158,7 @@ const viewObject = route({
     const service = keyedServiceOf(params["service"], registry);
     const { key = "" } = params;
     const partitionId = inspection.partitionOfKey(partitionKeyOf(key, query.scope));
-    const view = await ask(inspection, "console.object", {
+    const view = await queryPartition(inspection, "console.object", {
       partitionId,
       service,
       key,
@@ -166,7 +166,7 @@ const viewObject = route({
       previewBytes: query.preview,
     });
     if (view === undefined) throw new AdminError("NOT_FOUND", `There is no object '${key}'`);
-    return writtenJson(view);
+    return encodedJsonReply(view);
   },
 });
 
@@ -186,12 +186,12 @@ const getStateValue = route({
     const service = keyedServiceOf(params["service"], registry);
     const { key = "", name = "" } = params;
     const partitionId = inspection.partitionOfKey(partitionKeyOf(key, query.scope));
-    const question = { partitionId, service, key, scope: query.scope ?? null, name };
-    const value = await ask(inspection, "console.state-value", question);
+    const partitionQuery = { partitionId, service, key, scope: query.scope ?? null, name };
+    const value = await queryPartition(inspection, "console.state-value", partitionQuery);
     if (value === undefined) {
       throw new AdminError("NOT_FOUND", `The state of '${key}' has no value '${name}'`);
     }
-    return attachment(value, "state");
+    return attachmentReply(value, "state");
   },
 });
 

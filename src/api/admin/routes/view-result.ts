@@ -4,8 +4,8 @@ import type { InvocationOutcome, PayloadPage } from "#core/api-types/views";
 import { invalidField } from "../admin-error.ts";
 import { invocationIdOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
-import { ask } from "../views/inspectors.ts";
-import type { PayloadsAnswer } from "../views/whole-payloads.ts";
+import { queryPartition } from "../views/inspectors.ts";
+import type { PayloadsResponse } from "../views/whole-payloads.ts";
 import { unknownInvocation } from "./view-invocation.ts";
 
 const IDS_MAX = 100;
@@ -68,9 +68,13 @@ export const viewPayloads = route({
         left.push(...ids);
         continue;
       }
-      const answer = await ask(inspection, "console.payloads", { partitionId, ids, bytesMax });
+      const answer = await queryPartition(inspection, "console.payloads", {
+        partitionId,
+        ids,
+        bytesMax,
+      });
       if (answer === undefined) continue;
-      const found = decodeJson<PayloadsAnswer>(answer);
+      const found = decodeJson<PayloadsResponse>(answer);
       Object.assign(payloads, found.payloads);
       left.push(...found.left);
       bytesMax -= found.bytes;

@@ -4,9 +4,9 @@ import { AdminError } from "../admin-error.ts";
 import { invocationIdOf } from "../path-parameters.ts";
 import { queryNumber } from "../request-body.ts";
 import { route } from "../route.ts";
-import { findRuns } from "../views/find-runs.ts";
-import { ask } from "../views/inspectors.ts";
-import { readInvocation, unknownInvocation, writtenJson } from "./view-invocation.ts";
+import { searchInvocations } from "../views/find-runs.ts";
+import { queryPartition } from "../views/inspectors.ts";
+import { encodedJsonReply, readInvocation, unknownInvocation } from "./view-invocation.ts";
 
 /** Maximum invocations of the same key that are read on each side of the requested invocation. */
 const NEIGHBOURS_MAX = 100;
@@ -41,7 +41,7 @@ export const viewStateHistory = route({
       throw new AdminError("INVALID_ARGUMENT", text);
     }
     const around = (field: "since" | "until") =>
-      findRuns(services, {
+      searchInvocations(services, {
         names: { service, key, ...(scope !== null && { scope }) },
         others: [{ field, moment: { time: created_at } }],
         sort: field === "since" ? "oldest" : "newest",
@@ -56,10 +56,13 @@ export const viewStateHistory = route({
       .filter((other) => other.scope === scope && other.started_at !== null)
       .map((other) => other.id as InvocationId);
     const hasAllLater = later.isWhole || started_at === null;
-    const question = { id, others, hasAllLater, previewBytes: query.preview };
+    const historyQuery = { id, others, hasAllLater, previewBytes: query.preview };
     const partitionId = inspection.partitionOf(id);
-    const view = await ask(inspection, "console.state-history", { partitionId, ...question });
+    const view = await queryPartition(inspection, "console.state-history", {
+      partitionId,
+      ...historyQuery,
+    });
     if (view === undefined) throw unknownInvocation(id);
-    return writtenJson(view);
+    return encodedJsonReply(view);
   },
 });

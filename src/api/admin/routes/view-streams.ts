@@ -37,8 +37,8 @@ import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";
 import { queryNumber } from "../request-body.ts";
 import { type RouteRequest, routeWith } from "../route.ts";
-import { ask } from "../views/inspectors.ts";
-import type { StreamsAnswer, StreamsQuestion } from "../views/stream-view.ts";
+import { queryPartition } from "../views/inspectors.ts";
+import type { StreamsQuery, StreamsResponse } from "../views/stream-view.ts";
 
 export interface StreamViewServices {
   readonly streamService: Pick<StreamService, "read" | "write">;
@@ -85,7 +85,7 @@ const listStreams = route({
       scope === undefined
         ? inspection.allPartitionIds
         : [inspection.partitionOfKey(scopePartitionKey(scope))];
-    let { partitionIds, after } = placeOf(query.after, all);
+    let { partitionIds, after } = parseCursor(query.after, all);
     const startMs = clock.monotonicMs();
     const streams: ListedStream[] = [];
     const reply = (next_page: string | null) => {
@@ -96,8 +96,8 @@ const listStreams = route({
       const isLate =
         partitionId !== partitionIds[0] && clock.monotonicMs() > startMs + SEARCH_MS_MAX;
       if (limit === 0 || isLate) return reply(`${partitionId}.`);
-      const question = { partitionId, prefix, scope, after, limit, limits };
-      const page = await readPage(question, services, { signal, startMs });
+      const partitionQuery = { partitionId, prefix, scope, after, limit, limits };
+      const page = await readPage(partitionQuery, services, { signal, startMs });
       streams.push(...page.streams);
       if (page.next !== undefined) return reply(`${partitionId}.${page.next}`);
       after = undefined;
@@ -111,15 +111,15 @@ const listStreams = route({
  * a token with limits it only ever refers to a stream within those limits.
  */
 async function readPage(
-  question: StreamsQuestion & { readonly partitionId: number },
+  partitionQuery: StreamsQuery & { readonly partitionId: number },
   { inspection, clock, queryTimeoutMs }: AdminServices,
   { signal, startMs }: { readonly signal: AbortSignal; readonly startMs: number },
-): Promise<StreamsAnswer> {
-  for (let { after } = question; ; ) {
+): Promise<StreamsResponse> {
+  for (let { after } = partitionQuery; ; ) {
     if (signal.aborted) throw new AdminError("REQUEST_ABORTED", "The client has left");
-    const found = await ask(inspection, "console.streams", { ...question, after });
-    const page = found === undefined ? { streams: [] } : decodeJson<StreamsAnswer>(found);
-    if (question.limits === undefined || page.next === undefined) return page;
+    const found = await queryPartition(inspection, "console.streams", { ...partitionQuery, after });
+    const page = found === undefined ? { streams: [] } : decodeJson<StreamsResponse>(found);
+    if (partitionQuery.limits === undefined || page.next === undefined) return page;
     const last = page.streams.at(-1);
     if (last !== undefined) {
       return { ...page, next: streamIdOf({ scope: last.scope ?? undefined, name: last.name }) };
@@ -136,7 +136,7 @@ async function readPage(
  * Parses a `next_page` into the partitions that remain to be read, and the position in the first of
  * them.
  */
-function placeOf(text: string | undefined, all: readonly number[]) {
+function parseCursor(text: string | undefined, all: readonly number[]) {
   if (text === undefined) return { partitionIds: all, after: undefined };
   const [, partition = -1, id = ""] = /^(\d+)\.(\w*)$/.exec(text) ?? [];
   const [at, parsed] = [all.indexOf(Number(partition)), parseInvocationId(id)];
@@ -160,14 +160,14 @@ const viewStream = route({
     const address = addressOf(request, services);
     const id = streamIdOf(address);
     const partitionId = inspection.partitionOf(id);
-    const found = await ask(inspection, "console.stream", { partitionId, id });
+    const found = await queryPartition(inspection, "console.stream", { partitionId, id });
     if (found === undefined) throw refused(notFound(address));
     const stream = decodeJson<StreamDetails>(found);
     if (request.identity.limits === undefined) return { status: 200, json: stream };
     // For a token with limits, `partitions` finds only the invocations within those limits.
     const ifSeen = async (id: string | null) => {
-      const asked = { invocationId: id as InvocationId, known: undefined };
-      return id !== null && (await partitions.progress(asked)) !== undefined ? id : null;
+      const progressQuery = { invocationId: id as InvocationId, known: undefined };
+      return id !== null && (await partitions.progress(progressQuery)) !== undefined ? id : null;
     };
     const { writer } = stream;
     const waiting = await Promise.all(stream.waiting_invocations.map(ifSeen));
@@ -232,8 +232,8 @@ async function startOf(
   if (last !== undefined) {
     if (offset !== undefined) throw invalidField("last", "give it or an offset, and not both");
     const id = streamIdOf(address);
-    const question = { partitionId: inspection.partitionOf(id), id, count: last };
-    const found = await ask(inspection, "console.last-appends", question);
+    const partitionQuery = { partitionId: inspection.partitionOf(id), id, count: last };
+    const found = await queryPartition(inspection, "console.last-appends", partitionQuery);
     return found === undefined ? "start" : decodeJson<StreamOffset>(found);
   }
   if (offset === undefined || offset === "-1") return "start";

@@ -3,7 +3,7 @@ import { AdminError, serviceNotFound } from "../admin-error.ts";
 import { invocationIdOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
 import { viewTiming } from "../views/timing-view.ts";
-import { sampleOf, usualStepsIn } from "../views/usual-steps.ts";
+import { sampleHandlerRuns, usualStepsIn } from "../views/usual-steps.ts";
 import { readInvocation } from "./view-invocation.ts";
 
 const about = {
@@ -46,7 +46,10 @@ const getSteps = route({
       const text = `The service '${service}' has no handler '${handler}'`;
       throw new AdminError("HANDLER_NOT_FOUND", text);
     }
-    return { status: 200, json: usualStepsIn(await sampleOf({ service, handler }, services)) };
+    return {
+      status: 200,
+      json: usualStepsIn(await sampleHandlerRuns({ service, handler }, services)),
+    };
   },
 });
 

@@ -3,7 +3,7 @@ import { invocationIdOf } from "../path-parameters.ts";
 import { queryNumber } from "../request-body.ts";
 import { route } from "../route.ts";
 import { eventStream } from "../views/event-stream.ts";
-import { followedFrom, followInvocation } from "../views/follow-invocation.ts";
+import { followInvocation, parseFollowPosition } from "../views/follow-invocation.ts";
 import { watchInvocations } from "../views/watch-invocations.ts";
 import { readInvocation } from "./view-invocation.ts";
 
@@ -35,7 +35,7 @@ export const watchChanges = route({
       return eventStream(watchInvocations(changes, { client, isResumed }));
     }
     const id = invocationIdOf(query.invocation);
-    const from = followedFrom(lastEventId, query.from);
+    const from = parseFollowPosition(lastEventId, query.from);
     if (from.isOver) return { status: 204 };
     await readInvocation(id, inspection);
     streams.take(client);

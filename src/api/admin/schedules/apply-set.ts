@@ -6,14 +6,14 @@ import type { AdminServices } from "../admin-services.ts";
 import { printDefinition } from "./print-schedule.ts";
 import { readSchedule, type ScheduleContext } from "./read-schedule.ts";
 import type { ScheduleBody } from "./schedule-body.ts";
-import { change, put, type ScheduleServices } from "./stored-schedules.ts";
-import { type ChangeFollower, writeMany } from "./write-many.ts";
+import { changeSchedule, putSchedule, type ScheduleServices } from "./stored-schedules.ts";
+import { type BulkChangeObserver, writeSchedules } from "./write-many.ts";
 
 /** Maximum number of invalid schedules that one error lists. */
 const REFUSALS_MAX = 20;
 const NAMES_MAX = 3;
 
-export interface DeclaredSet {
+export interface DeclaredScheduleSet {
   readonly set: string;
   readonly bodies: readonly ScheduleBody[];
   /** Allows taking schedules from other sets, and deleting all present schedules of this set. */
@@ -21,7 +21,7 @@ export interface DeclaredSet {
 }
 
 /** The changes that make the stored schedules of a set match the declared schedules. */
-export interface SetPlan {
+export interface ScheduleSetPlan {
   readonly changes: readonly SetChange[];
   /** Definitions to write, by schedule name. An undefined value deletes the schedule. */
   readonly writes: ReadonlyMap<string, ScheduleDefinition | undefined>;
@@ -33,11 +33,11 @@ export interface SetPlan {
  * @throws AdminError if a schedule is invalid, or if the set or a schedule seems to belong to
  *   someone else who chose the same name
  */
-export async function planSet(
+export async function planScheduleSet(
   { schedules }: Pick<ScheduleServices, "schedules">,
-  { set, bodies, isReplacing }: DeclaredSet,
+  { set, bodies, isReplacing }: DeclaredScheduleSet,
   context: ScheduleContext,
-): Promise<SetPlan> {
+): Promise<ScheduleSetPlan> {
   const declared = readAll(set, bodies, context);
   const stored = await readStored(schedules, declared, set);
   if (!isReplacing) refuseForeign([...stored.values()], declared, set);
@@ -55,17 +55,17 @@ export async function planSet(
  *
  * @throws AdminError that says how many changes were made
  */
-export async function carryOut(
-  { writes }: SetPlan,
+export async function applyScheduleSetPlan(
+  { writes }: ScheduleSetPlan,
   services: ScheduleServices & Pick<AdminServices, "pause">,
-  follower: ChangeFollower,
+  follower: BulkChangeObserver,
 ): Promise<void> {
   const { pause } = services;
   const write = ([name, definition]: readonly [string, ScheduleDefinition | undefined]) =>
     definition === undefined
-      ? change(services, name, { kind: "delete" })
-      : put(services, definition);
-  await writeMany([...writes], write, { pause, ...follower });
+      ? changeSchedule(services, name, { kind: "delete" })
+      : putSchedule(services, definition);
+  await writeSchedules([...writes], write, { pause, ...follower });
 }
 
 /** @throws AdminError that lists the invalid schedules, up to `REFUSALS_MAX` */

@@ -2,16 +2,16 @@ import type { BulkScheduleChange } from "#core/api-types/schedules";
 import type { ScheduleStatus } from "#core/model/index";
 import { stateOf } from "#core/schedules/index";
 import type { AdminServices } from "../admin-services.ts";
-import { change, type ScheduleServices } from "./stored-schedules.ts";
-import { type ChangeFollower, writeMany } from "./write-many.ts";
+import { changeSchedule, type ScheduleServices } from "./stored-schedules.ts";
+import { type BulkChangeObserver, writeSchedules } from "./write-many.ts";
 
 /**
  * Pauses all schedules or those of one set, or resumes the schedules that were paused in this way.
  */
-export async function pauseMany(
+export async function pauseOrResumeSchedules(
   services: ScheduleServices & Pick<AdminServices, "pause">,
   { kind, set }: { readonly kind: "pause" | "resume"; readonly set: string | undefined },
-  { signal }: ChangeFollower,
+  { signal }: BulkChangeObserver,
 ): Promise<BulkScheduleChange> {
   const chosen: string[] = [];
   const others: string[] = [];
@@ -23,8 +23,11 @@ export async function pauseMany(
     }
   }
   const { pause } = services;
-  const asked = kind === "pause" ? ({ kind, isJoint: true } as const) : { kind };
-  await writeMany(chosen, (name) => change(services, name, asked), { pause, signal });
+  const request = kind === "pause" ? ({ kind, isJoint: true } as const) : { kind };
+  await writeSchedules(chosen, (name) => changeSchedule(services, name, request), {
+    pause,
+    signal,
+  });
   return { changed: chosen.sort(), left_paused: others.sort() };
 }
 

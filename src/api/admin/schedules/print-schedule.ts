@@ -113,7 +113,7 @@ export function printSchedule(status: ScheduleStatus): ScheduleReply {
  * Converts a schedule to the API's JSON form, and adds its upcoming due times. Lists leave those
  * out.
  */
-export function printWithTimes(status: ScheduleStatus): ScheduleReply {
+export function printScheduleWithUpcoming(status: ScheduleStatus): ScheduleReply {
   return { ...printSchedule(status), upcoming: upcomingOf(status).map(formatTime) };
 }
 

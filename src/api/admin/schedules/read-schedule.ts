@@ -55,7 +55,7 @@ export function readSchedule(
     call: readCall(body),
     timing: readTiming(body, { zone, nowMs }),
     startMs: body.start === undefined ? undefined : readTime("start", body.start, zone),
-    endMs: body.end === undefined ? undefined : readEnd(body.end, zone),
+    endMs: body.end === undefined ? undefined : readEndTime(body.end, zone),
     callsMax: body.times,
     jitterMs: readDuration("jitter", body.jitter ?? "0"),
     overlap: body.overlap ?? "skip",
@@ -199,7 +199,7 @@ export function readTime(field: string, text: string, zone: string): number {
 }
 
 /** Parses the end of a time range. A date without a time includes that whole day. */
-export function readEnd(text: string, zone: string): number {
+export function readEndTime(text: string, zone: string): number {
   return readTime("end", DATE.test(text) ? `${text}T23:59:59` : text, zone);
 }
 

@@ -22,7 +22,7 @@ const REFUSALS: Readonly<Record<ScheduleRefusal, readonly [ErrorCode, string]>> 
 };
 
 /** Returns the schedule with this name, or throws `SCHEDULE_NOT_FOUND`. */
-export async function find(
+export async function findSchedule(
   { schedules }: Pick<ScheduleServices, "schedules">,
   name: string,
 ): Promise<ScheduleStatus> {
@@ -34,7 +34,7 @@ export async function find(
  * Returns the context for validating schedules. `isForced` allows handlers that are not registered
  * yet.
  */
-export function contextOf(
+export function scheduleContextOf(
   { registry, clock }: Pick<AdminServices, "registry" | "clock">,
   isForced = false,
 ): ScheduleContext {
@@ -46,7 +46,7 @@ export function contextOf(
  *
  * @param expected the revision to replace: 0 if the schedule must not exist, undefined for any
  */
-export async function put(
+export async function putSchedule(
   { partitions }: Pick<ScheduleServices, "partitions">,
   definition: ScheduleDefinition,
   expected?: number,
@@ -61,13 +61,13 @@ export async function put(
 }
 
 /** Applies a request, such as pause, trigger or delete, to an existing schedule. */
-export async function change(
+export async function changeSchedule(
   { partitions }: Pick<ScheduleServices, "partitions">,
   name: string,
-  asked: ScheduleRequest,
+  scheduleRequest: ScheduleRequest,
 ): Promise<PartitionReply> {
   const scheduleId = scheduleIdOf(name);
-  const request = { kind: "change-schedule", scheduleId, change: asked } as const;
+  const request = { kind: "change-schedule", scheduleId, change: scheduleRequest } as const;
   return accept(name, await partitions.request(scheduleId, request));
 }
 

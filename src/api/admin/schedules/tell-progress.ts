@@ -6,30 +6,33 @@ import type { AppliedSet } from "#core/api-types/schedules";
 import type { AdminServices } from "../admin-services.ts";
 import { toAdminError } from "../error-mapping.ts";
 import type { ReplyStream } from "../route.ts";
-import { carryOut, type SetPlan } from "./apply-set.ts";
-import type { ChangeFollower } from "./write-many.ts";
+import { applyScheduleSetPlan, type ScheduleSetPlan } from "./apply-set.ts";
+import type { BulkChangeObserver } from "./write-many.ts";
 
 /** A client asks for progress lines by accepting this content type. */
-export const LINES_TYPE = "application/x-ndjson";
+export const NDJSON_CONTENT_TYPE = "application/x-ndjson";
 const PROGRESS_MS = 500;
 
 /** Applies a plan, and returns a response stream that reports the progress. */
-export function tellProgress(
-  plan: SetPlan,
+export function applyWithProgress(
+  plan: ScheduleSetPlan,
   services: AdminServices,
-  follower: Pick<ChangeFollower, "signal">,
+  follower: Pick<BulkChangeObserver, "signal">,
 ): ReplyStream {
-  return { contentType: LINES_TYPE, chunks: linesOf(plan, services, follower) };
+  return { contentType: NDJSON_CONTENT_TYPE, chunks: linesOf(plan, services, follower) };
 }
 
 async function* linesOf(
-  plan: SetPlan,
+  plan: ScheduleSetPlan,
   services: AdminServices,
-  { signal }: Pick<ChangeFollower, "signal">,
+  { signal }: Pick<BulkChangeObserver, "signal">,
 ): AsyncGenerator<Uint8Array> {
   let done = 0;
   const onWritten = (): void => void done++;
-  const ended: Promise<AppliedSet> = carryOut(plan, services, { signal, onWritten }).then(
+  const ended: Promise<AppliedSet> = applyScheduleSetPlan(plan, services, {
+    signal,
+    onWritten,
+  }).then(
     () => ({ changes: plan.changes }),
     (error: unknown) => {
       const refusal = toAdminError(error);

@@ -5,13 +5,13 @@ import type { AdminServices } from "../admin-services.ts";
 import { toAdminError } from "../error-mapping.ts";
 
 /** Maximum concurrent requests. Concurrency lets partitions batch their disk writes. */
-const AT_ONCE = 128;
+const CONCURRENCY_MAX = 128;
 /** A write that an overloaded partition refuses is retried for half a minute. */
 const TRIES_MAX = 300;
 const TRY_AGAIN_MS = 100;
 
 /** Cancellation and progress callback of a request that changes many schedules. */
-export interface ChangeFollower {
+export interface BulkChangeObserver {
   /** No further write starts once this signal is aborted. */
   readonly signal: AbortSignal;
   readonly onWritten?: () => void;
@@ -22,17 +22,17 @@ export interface ChangeFollower {
  *
  * @throws AdminError that says how many changes were made
  */
-export async function writeMany<T>(
+export async function writeSchedules<T>(
   items: readonly T[],
   write: (item: T) => Promise<unknown>,
-  { pause, signal, onWritten }: ChangeFollower & Pick<AdminServices, "pause">,
+  { pause, signal, onWritten }: BulkChangeObserver & Pick<AdminServices, "pause">,
 ): Promise<void> {
   let count = 0;
   let failure: unknown;
-  await forEachLimited(items, AT_ONCE, async (item) => {
+  await forEachLimited(items, CONCURRENCY_MAX, async (item) => {
     if (failure !== undefined || signal.aborted) return;
     try {
-      await writePatiently(() => write(item), pause);
+      await writeWithRetries(() => write(item), pause);
       count++;
       onWritten?.();
     } catch (error) {
@@ -48,7 +48,7 @@ export async function writeMany<T>(
   throw new AdminError(code, `${message}. ${soFar}`, { headers, cause: failure });
 }
 
-async function writePatiently(
+async function writeWithRetries(
   write: () => Promise<unknown>,
   pause: AdminServices["pause"],
 ): Promise<void> {

@@ -19,15 +19,15 @@ import {
 } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
-import type { Moment } from "./invocation-view.ts";
+import type { InspectorContext } from "./invocation-view.ts";
 
-export interface AboutQuestion {
+export interface PayloadSummaryQuery {
   readonly ids: readonly InvocationId[];
   /** Search patterns for each payload. The summary shows the text around a match. */
   readonly searched: Readonly<Record<"input" | "result", readonly TextPattern[]>>;
 }
 
-export interface AboutLines {
+export interface PayloadSummaries {
   readonly lines: Readonly<Record<InvocationId, PayloadSummary>>;
   /** Bytes of payloads that were read to build the summaries. */
   readonly readBytes: number;
@@ -56,11 +56,11 @@ const MEMBER = /"[\w -]{1,30}"\s*:\s*\[?"?[^"{,]{0,20}$/;
 const READ_BYTES_MAX = 4 * 1024 * 1024;
 const EMPTY = new Uint8Array(0);
 
-export async function readAboutLines(
+export async function readPayloadSummaries(
   partition: InspectedPartition,
-  { ids, searched }: AboutQuestion,
-  { schema }: Moment,
-): Promise<AboutLines> {
+  { ids, searched }: PayloadSummaryQuery,
+  { schema }: InspectorContext,
+): Promise<PayloadSummaries> {
   const lines: Record<InvocationId, PayloadSummary> = {};
   const tables = await partition.tables();
   let readBytes = 0;
@@ -69,7 +69,7 @@ export async function readAboutLines(
     const ended = status.kind === "completed" ? status.result : undefined;
     const result = ended?.kind === "success" ? ended.value : EMPTY;
     const paths = aboutPathsOf(schema, status.metadata.target);
-    lines[invocationIdFromBytes(id)] = aboutOf({ input, result }, paths, searched);
+    lines[invocationIdFromBytes(id)] = summarisePayloads({ input, result }, paths, searched);
     readBytes += input.length + result.length;
     if (readBytes > READ_BYTES_MAX) break;
     if (paths.length > 0 && input.length > QUICK_BYTES_MAX) await nextTurn();
@@ -96,10 +96,10 @@ export function aboutPathsOf(
   return fields.map((field) => ({ ...field, contract: messages.input(field.path) }));
 }
 
-export function aboutOf(
+export function summarisePayloads(
   payloads: Readonly<Record<"input" | "result", Uint8Array>>,
   paths: readonly AboutSource[],
-  searched: AboutQuestion["searched"],
+  searched: PayloadSummaryQuery["searched"],
 ): PayloadSummary {
   const texts = {
     input: searchedText(payloads.input.subarray(0, TEXT_BYTES)),

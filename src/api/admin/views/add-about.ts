@@ -4,9 +4,9 @@ import type { InvocationList, ListedInvocation, PayloadSummary } from "#core/api
 import type { FilterTerm, TextPattern } from "#core/filter-words/index";
 import type { InvocationId } from "#core/model/index";
 import type { PartitionInspection } from "#runtime/partition/index";
-import type { AboutLines, AboutQuestion } from "./about-lines.ts";
+import type { PayloadSummaries, PayloadSummaryQuery } from "./about-lines.ts";
 import type { ListSources } from "./describe-listed.ts";
-import { ask } from "./inspectors.ts";
+import { queryPartition } from "./inspectors.ts";
 
 /** Maximum cached summaries. The cache lets a live list read the payloads of its new rows only. */
 const KNOWN_MAX = 2_000;
@@ -26,16 +26,16 @@ interface Known {
 
 const newKnown = (): Known => ({ lines: new Map(), untilMs: 0 });
 
-export async function addAbout(
+export async function addPayloadSummaries(
   list: InvocationList,
   terms: readonly FilterTerm[],
   { inspection, registry, caches }: ListSources,
 ): Promise<InvocationList> {
   const searched = { input: patternsIn(terms, "input"), result: patternsIn(terms, "result") };
   const known = linesOf(caches.of(inspection, newKnown), Date.parse(list.as_of));
-  const asked = `${registry.view().version} ${JSON.stringify(searched)}`;
+  const cacheKeySuffix = `${registry.view().version} ${JSON.stringify(searched)}`;
   const nameOf = ({ id, created_at, ended_at, step_count }: ListedInvocation) =>
-    `${id} ${created_at} ${ended_at === null ? "" : `${ended_at} ${step_count}`} ${asked}`;
+    `${id} ${created_at} ${ended_at === null ? "" : `${ended_at} ${step_count}`} ${cacheKeySuffix}`;
   const missing = list.invocations.filter((row) => !known.has(nameOf(row)));
   // Read from the top of the list, in batches that grow as long as the payloads are small.
   let [start, count, readBytes] = [0, FIRST_ROWS, 0];
@@ -61,13 +61,17 @@ function idOf({ id }: ListedInvocation): InvocationId {
 
 async function readLines(
   inspection: PartitionInspection,
-  { ids, searched }: AboutQuestion,
-): Promise<AboutLines> {
+  { ids, searched }: PayloadSummaryQuery,
+): Promise<PayloadSummaries> {
   const all = { lines: {}, readBytes: 0 };
   const byPartition = Map.groupBy(ids, (id) => inspection.partitionOf(id));
   const reads = [...byPartition].map(async ([partitionId, own]) => {
-    const answer = await ask(inspection, "console.about", { partitionId, ids: own, searched });
-    const { lines, readBytes } = decodeJson<AboutLines>(answer ?? new Uint8Array());
+    const answer = await queryPartition(inspection, "console.about", {
+      partitionId,
+      ids: own,
+      searched,
+    });
+    const { lines, readBytes } = decodeJson<PayloadSummaries>(answer ?? new Uint8Array());
     Object.assign(all.lines, lines);
     all.readBytes += readBytes;
   });

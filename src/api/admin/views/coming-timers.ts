@@ -1,13 +1,13 @@
 /** Counts the sleeps of a partition by the minute in which they end. */
 import type { InspectedPartition } from "#runtime/partition/index";
 
-export interface TimersQuestion {
+export interface TimersQuery {
   /** Start of the first minute. */
   readonly fromMs: number;
   readonly minutes: number;
 }
 
-export interface ComingTimers {
+export interface UpcomingTimerCounts {
   /** Sleeps that end in each minute. Overdue sleeps count for the first minute. */
   readonly counts: readonly number[];
   readonly isWhole: boolean;
@@ -19,8 +19,8 @@ const PAGES = [16, 256, 1_000, 1_000, 1_000, 1_000, 1_000];
 
 export async function countTimers(
   partition: InspectedPartition,
-  { fromMs, minutes }: TimersQuestion,
-): Promise<ComingTimers> {
+  { fromMs, minutes }: TimersQuery,
+): Promise<UpcomingTimerCounts> {
   const tables = await partition.tables();
   const counts = new Array<number>(minutes).fill(0);
   let page: Awaited<ReturnType<typeof tables.timers>> = [];

@@ -1,6 +1,6 @@
 /** Describes in a sentence why an invocation waits in a group. */
 import type { SentencePart, WaitingFor } from "#core/api-types/views";
-import { plain, since, strong, until } from "./sentence-parts.ts";
+import { plain, strong, timeSince, timeUntil } from "./sentence-parts.ts";
 
 const WAITS = {
   debounce: "for the run of the last call",
@@ -27,12 +27,12 @@ export function describeGroupWait(
     strong("Waits in its group"),
     plain(isLast ? " as the last call" : ` ${WAITS[mode]}`),
     ...link,
-    ...(wait.since ? [plain(", since "), since(Date.parse(wait.since), nowMs)] : []),
+    ...(wait.since ? [plain(", since "), timeSince(Date.parse(wait.since), nowMs)] : []),
     plain("."),
     ...(dueAt
       ? [
           plain(` ${isLast ? "It" : "That"} runs in `),
-          until(Date.parse(dueAt), nowMs),
+          timeUntil(Date.parse(dueAt), nowMs),
           plain(unless),
         ]
       : []),

@@ -7,8 +7,8 @@ import type { InvocationView, SentencePart, WaitingFor } from "#core/api-types/v
 import { describeGroupWait } from "./describe-group-wait.ts";
 import { describeHolds } from "./describe-holds.ts";
 import { describeLimitWait, nameOfLimit } from "./describe-limit-wait.ts";
-import { describeMissing } from "./missing-code.ts";
-import { counted, ordinal, plain, quoted, since, strong, until } from "./sentence-parts.ts";
+import { describeMissingCode } from "./missing-code.ts";
+import { counted, ordinal, plain, quoted, strong, timeSince, timeUntil } from "./sentence-parts.ts";
 
 /** The fields of an invocation's view from which its sentence is built. */
 export type DescribedInvocation = Pick<
@@ -34,13 +34,16 @@ export type DescribedInvocation = Pick<
 type Parts = readonly SentencePart[];
 
 /** Data that the sentence needs besides the invocation itself. */
-interface Around {
+interface SentenceContext {
   readonly nowMs: number;
   /** The invocation that holds the key, if the described invocation waits for that key. */
   readonly holder?: DescribedInvocation | undefined;
 }
 
-export function describeInvocation(invocation: DescribedInvocation, around: Around): Parts {
+export function describeInvocation(
+  invocation: DescribedInvocation,
+  around: SentenceContext,
+): Parts {
   const { state, missing_code: missing } = invocation;
   const isCancelled = invocation.is_being_cancelled === true;
   const doing = [
@@ -51,7 +54,7 @@ export function describeInvocation(invocation: DescribedInvocation, around: Arou
     ...describeHolds(invocation.holds ?? []),
   ];
   if (!missing || missing.is_running) return doing;
-  return [...describeMissing(missing, state), plain(" "), ...doing];
+  return [...describeMissingCode(missing, state), plain(" "), ...doing];
 }
 
 function describeRun({ answered_by: id }: DescribedInvocation): Parts {
@@ -69,7 +72,7 @@ function describeBehind({ behind = 0 }: DescribedInvocation): Parts {
   return [plain(" It holds its key: "), strong(others), plain(".")];
 }
 
-function describeState(invocation: DescribedInvocation, { nowMs, holder }: Around): Parts {
+function describeState(invocation: DescribedInvocation, { nowMs, holder }: SentenceContext): Parts {
   const { state, waiting_for: waits, step_count: steps } = invocation;
   const [first] = waits;
   switch (state) {
@@ -92,7 +95,7 @@ function describeState(invocation: DescribedInvocation, { nowMs, holder }: Aroun
       return [
         strong("Starts later"),
         plain(", in "),
-        until(timeOf(first.until), nowMs),
+        timeUntil(timeOf(first.until), nowMs),
         plain("."),
       ];
     case "queued":
@@ -136,16 +139,16 @@ function describeFailing(invocation: DescribedInvocation, nowMs: number): Parts 
     ...(isHeld
       ? [plain(" "), ...describeLimitWait(limit, nowMs)]
       : isWaiting
-        ? [plain(" Next try in "), until(timeOf(next), nowMs), plain(".")]
+        ? [plain(" Next try in "), timeUntil(timeOf(next), nowMs), plain(".")]
         : [plain(" It is being tried again.")]),
   ];
 }
 
 function describeQueue(
   { id, waiting_for: [wait] }: DescribedInvocation,
-  { nowMs, holder }: Around,
+  { nowMs, holder }: SentenceContext,
 ): Parts {
-  const for_ = wait?.since ? [plain(" since "), since(timeOf(wait.since), nowMs)] : [];
+  const for_ = wait?.since ? [plain(" since "), timeSince(timeOf(wait.since), nowMs)] : [];
   if (wait?.kind === "limit") return describeLimitWait(wait, nowMs);
   if (wait?.kind === "group") return describeGroupWait(wait, id, nowMs);
   if (wait?.kind === "release") {
@@ -159,10 +162,10 @@ function describeQueue(
   if (wait?.kind !== "lock") {
     return [strong("Waits for a place to run"), ...for_, plain(": its node runs all it may.")];
   }
-  const place = [strong(`${ordinal(wait.position)} in line`)];
-  if (wait.holder === null) return [...place, ...for_, plain(".")];
+  const positionParts = [strong(`${ordinal(wait.position)} in line`)];
+  if (wait.holder === null) return [...positionParts, ...for_, plain(".")];
   return [
-    ...place,
+    ...positionParts,
     plain(" behind "),
     { text: wait.holder.handler, is: "invocation", id: wait.holder.id },
     ...(holder === undefined ? [] : [plain(", which "), ...doing(holder, nowMs)]),
@@ -185,7 +188,7 @@ function doing(invocation: DescribedInvocation, nowMs: number): Parts {
   if (first?.kind === "limit") return [plain("waits for "), ...nameOfLimit(first)];
   if (invocation.state !== "waiting" || first === undefined) return [plain("is running")];
   if (first.kind === "timer")
-    return [plain("sleeps for another "), until(timeOf(first.until), nowMs)];
+    return [plain("sleeps for another "), timeUntil(timeOf(first.until), nowMs)];
   return [plain("waits for "), ...nameOf(first)];
 }
 
@@ -208,11 +211,13 @@ function describeWaits({ waiting_for: waits, needs }: DescribedInvocation, nowMs
     strong("Waiting"),
     plain(" for "),
     ...nameOf(first),
-    ...(first.kind === "timer" ? [plain(" that ends in "), until(timeOf(first.until), nowMs)] : []),
+    ...(first.kind === "timer"
+      ? [plain(" that ends in "), timeUntil(timeOf(first.until), nowMs)]
+      : []),
     plain(others === 0 ? "" : ` ${together} ${counted(others, "other")}`),
     ...(first.since === null || first.kind === "timer"
       ? []
-      : [plain(", since "), since(timeOf(first.since), nowMs)]),
+      : [plain(", since "), timeSince(timeOf(first.since), nowMs)]),
     plain(`.${end ?? ""}`),
   ].filter(({ text }) => text !== "");
 }
@@ -251,7 +256,10 @@ function describeRunning(invocation: DescribedInvocation, nowMs: number): Parts 
   const { started_at, created_at, step_count: steps, waiting_for: waits } = invocation;
   const [first] = waits;
   const at = first?.kind === "run" ? [plain(" “"), quoted(first.name ?? ""), plain("”")] : [];
-  const began = since(timeOf((at.length > 0 && first?.since) || (started_at ?? created_at)), nowMs);
+  const began = timeSince(
+    timeOf((at.length > 0 && first?.since) || (started_at ?? created_at)),
+    nowMs,
+  );
   return [
     strong("Running"),
     ...at,

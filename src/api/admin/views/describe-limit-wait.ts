@@ -1,7 +1,7 @@
 /** Describes in a sentence why an invocation waits for a limit. */
 import type { SentencePart } from "#core/api-types/views";
 import type { LimitWait } from "./limit-waits.ts";
-import { ordinal, plain, quoted, since, strong, until } from "./sentence-parts.ts";
+import { ordinal, plain, quoted, strong, timeSince, timeUntil } from "./sentence-parts.ts";
 
 const NAMED_HOLDERS_MAX = 2;
 
@@ -28,15 +28,15 @@ export function describeLimitWait(wait: LimitWait, nowMs: number): readonly Sent
     ...(wait.held_in
       ? [plain(", behind earlier calls of “"), quoted(wait.held_in), plain("”")]
       : []),
-    ...(wait.since === null ? [] : [plain(", since "), since(Date.parse(wait.since), nowMs)]),
+    ...(wait.since === null ? [] : [plain(", since "), timeSince(Date.parse(wait.since), nowMs)]),
     plain("."),
-    ...(position ? [plain(" It is "), strong(placeOf(position))] : []),
+    ...(position ? [plain(" It is "), strong(describePosition(position))] : []),
     ...(position && expected
-      ? [plain(", and may go in about "), until(Date.parse(expected), nowMs)]
+      ? [plain(", and may go in about "), timeUntil(Date.parse(expected), nowMs)]
       : []),
     ...(position ? [plain(".")] : []),
     ...(wait.resets_at && !(position && expected)
-      ? [plain(" The budget resets in "), until(Date.parse(wait.resets_at), nowMs), plain(".")]
+      ? [plain(" The budget resets in "), timeUntil(Date.parse(wait.resets_at), nowMs), plain(".")]
       : []),
     ...describeHolders(wait),
   ];
@@ -54,6 +54,6 @@ function describeHolders({ holders = [], limit }: LimitWait): readonly SentenceP
   return named.length === 0 ? [] : [...named, plain(hasMore ? ", among others." : ".")];
 }
 
-function placeOf(position: number): string {
+function describePosition(position: number): string {
   return position === 1 ? "next in line" : `about ${ordinal(position)} in line`;
 }

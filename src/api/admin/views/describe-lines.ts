@@ -4,42 +4,42 @@ import type { SentencePart } from "#core/api-types/views";
 import type { State } from "#core/filter-words/index";
 import type { InvocationId } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
-import { type Moment, viewInvocation } from "./invocation-view.ts";
-import { findPlaces } from "./limit-waits.ts";
+import { type InspectorContext, viewInvocation } from "./invocation-view.ts";
+import { findQueuePositions } from "./limit-waits.ts";
 
 /** State, sentence and error of one invocation, as its partition reports them for a list row. */
-export interface Line {
+export interface ListRowDescription {
   /** Missing in responses from earlier versions. */
   readonly state?: State;
   readonly sentence: string;
   readonly error: string | null;
 }
 
-export type Lines = Readonly<Record<InvocationId, Line>>;
+export type ListRowDescriptions = Readonly<Record<InvocationId, ListRowDescription>>;
 
 /** Maximum invocation ids in one query. */
-export const LINES_MAX = 100;
+export const DESCRIBED_ROWS_MAX = 100;
 const ERROR_CHARACTERS_MAX = 300;
 
-export async function describeLines(
+export async function describeListRows(
   partition: InspectedPartition,
   { ids }: { readonly ids: readonly InvocationId[] },
-  moment: Moment,
-): Promise<Lines> {
-  const lines: Record<InvocationId, Line> = {};
-  const shown = ids.slice(0, LINES_MAX);
-  const places = await findPlaces(partition, shown, moment);
+  context: InspectorContext,
+): Promise<ListRowDescriptions> {
+  const lines: Record<InvocationId, ListRowDescription> = {};
+  const shown = ids.slice(0, DESCRIBED_ROWS_MAX);
+  const positions = await findQueuePositions(partition, shown, context);
   for (const id of shown) {
-    const view = await viewInvocation(partition, id, { ...moment, places });
+    const view = await viewInvocation(partition, id, { ...context, positions });
     if (view === undefined) continue;
     const { state, sentence, failure } = view;
-    lines[id] = { state, sentence: textOf(sentence), error: firstLineOf(failure?.message) };
+    lines[id] = { state, sentence: sentenceText(sentence), error: firstLineOf(failure?.message) };
   }
   return lines;
 }
 
 /** Returns a sentence as plain text, without its links. */
-export function textOf(parts: readonly SentencePart[]): string {
+export function sentenceText(parts: readonly SentencePart[]): string {
   return parts.map(({ text }) => text).join("");
 }
 

@@ -10,16 +10,21 @@ import type { ContentCaches, DeploymentId, InvocationId } from "#core/model/inde
 import type { PartitionInspection } from "#runtime/partition/index";
 import { findDeployment, type SchemaRegistry, type SchemaSnapshot } from "#runtime/schema/index";
 import { describeInvocation } from "./describe-invocation.ts";
-import { LINES_MAX, type Line, type Lines, textOf } from "./describe-lines.ts";
-import { ask } from "./inspectors.ts";
-import type { Moment } from "./invocation-view.ts";
-import { describeMissing, findMissingCode } from "./missing-code.ts";
+import {
+  DESCRIBED_ROWS_MAX,
+  type ListRowDescription,
+  type ListRowDescriptions,
+  sentenceText,
+} from "./describe-lines.ts";
+import { queryPartition } from "./inspectors.ts";
+import type { InspectorContext } from "./invocation-view.ts";
+import { describeMissingCode, findMissingCode } from "./missing-code.ts";
 
 /**
  * Maximum invocations of a page that are read from their partitions. The rest are described from
  * the index.
  */
-const INSPECTED_MAX = LINES_MAX;
+const INSPECTED_MAX = DESCRIBED_ROWS_MAX;
 
 export interface ListSources {
   readonly inspection: PartitionInspection;
@@ -31,7 +36,7 @@ export async function describeList(
   list: InvocationList,
   { inspection, registry }: ListSources,
 ): Promise<InvocationList> {
-  const moment = { nowMs: Date.parse(list.as_of), schema: registry.view() };
+  const context = { nowMs: Date.parse(list.as_of), schema: registry.view() };
   const unfinished = list.invocations.filter(({ ended_at }) => ended_at === null);
   const lines = await inspect(
     inspection,
@@ -41,7 +46,7 @@ export async function describeList(
     ...list,
     invocations: list.invocations.map((row) => {
       const line = lines.get(row.id);
-      if (line === undefined) return { ...row, sentence: describeRow(row, moment) };
+      if (line === undefined) return { ...row, sentence: describeRow(row, context) };
       const { state = row.state, sentence, error } = line;
       return { ...row, state, sentence, error: row.error ?? error };
     }),
@@ -90,11 +95,11 @@ function withMissing(
   if (state !== "waiting") return `Its deployment was removed. ${error ?? ""}`.trimEnd();
   const pin = { deploymentId: deployment as DeploymentId };
   const missing = findMissingCode(schema, { target: { service, handler }, pin });
-  return missing && textOf(describeMissing({ ...missing, is_running: false }, state));
+  return missing && sentenceText(describeMissingCode({ ...missing, is_running: false }, state));
 }
 
 /** Returns the ids of the removed deployments whose address has not been registered again. */
-export function removedIn({ document }: SchemaSnapshot): readonly string[] {
+export function removedDeploymentIds({ document }: SchemaSnapshot): readonly string[] {
   const isBack = ({ uri }: { readonly uri: string }) =>
     findDeployment(document, { uri, additionalHeaders: [] }, []) !== undefined;
   return document.removed.filter((each) => !isBack(each)).map(({ id }) => id);
@@ -113,23 +118,26 @@ function nameOf({ fingerprint, ids, last_at }: ProblemCause): string {
 async function inspect(
   inspection: PartitionInspection,
   listed: readonly string[],
-): Promise<ReadonlyMap<string, Line>> {
+): Promise<ReadonlyMap<string, ListRowDescription>> {
   // The cast is safe, because the index took these values from invocation ids.
   const ids = listed.slice(0, INSPECTED_MAX) as InvocationId[];
-  const found = new Map<string, Line>();
+  const found = new Map<string, ListRowDescription>();
   const byPartition = Map.groupBy(ids, (id) => inspection.partitionOf(id));
-  const asked = [...byPartition].map(async ([partitionId, members]) => {
-    const answer = await ask(inspection, "console.lines", { partitionId, ids: members });
-    const lines = decodeJson<Lines>(answer ?? new Uint8Array());
+  const requests = [...byPartition].map(async ([partitionId, members]) => {
+    const answer = await queryPartition(inspection, "console.lines", { partitionId, ids: members });
+    const lines = decodeJson<ListRowDescriptions>(answer ?? new Uint8Array());
     for (const [id, line] of Object.entries(lines)) found.set(id, line);
   });
   // If a partition has no leader, or its leader runs an earlier version, its rows are described
   // from the index.
-  await Promise.allSettled(asked);
+  await Promise.allSettled(requests);
   return found;
 }
 
-function describeRow(row: ListedInvocation, { nowMs, schema }: Omit<Moment, "queues">): string {
+function describeRow(
+  row: ListedInvocation,
+  { nowMs, schema }: Omit<InspectorContext, "queues">,
+): string {
   const { error, step, ended_at, state } = row;
   const failure =
     error === null ? null : { code: 0, message: error, stack: null, step_index: null, step };
@@ -137,6 +145,6 @@ function describeRow(row: ListedInvocation, { nowMs, schema }: Omit<Moment, "que
     row.deployment === null ? undefined : { deploymentId: row.deployment as DeploymentId };
   const missing = ended_at === null ? findMissingCode(schema, { target: row, pin }) : null;
   const missing_code = missing && { ...missing, is_running: state === "running" };
-  const facts = { ...row, failure, missing_code, waiting_for: [], needs: "all" } as const;
-  return textOf(describeInvocation(facts, { nowMs }));
+  const described = { ...row, failure, missing_code, waiting_for: [], needs: "all" } as const;
+  return sentenceText(describeInvocation(described, { nowMs }));
 }

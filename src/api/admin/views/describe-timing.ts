@@ -1,14 +1,14 @@
 /** Explains in a sentence why an invocation takes as long as it does. */
 import { formatElapsed } from "#base/elapsed";
 import type { SentencePart, TimeCategory } from "#core/api-types/views";
-import { plain, quoted, since, strong } from "./sentence-parts.ts";
+import { plain, quoted, strong, timeSince } from "./sentence-parts.ts";
 import type { StepGroup, TimeSpent } from "./time-spent.ts";
 
 /**
  * The group of steps that took longest, in the invocation itself or in an invocation that it
  * called.
  */
-export interface Culprit {
+export interface SlowestStepGroup {
   readonly run: TimeSpent;
   readonly group: StepGroup;
   /**
@@ -20,7 +20,7 @@ export interface Culprit {
 
 interface Timing {
   readonly run: TimeSpent;
-  readonly culprit: Culprit | undefined;
+  readonly culprit: SlowestStepGroup | undefined;
   /** Usual duration of a whole invocation of the handler. */
   readonly usualMs: number | undefined;
   readonly nowMs: number;
@@ -43,7 +43,11 @@ export function describeTiming({ run, culprit, usualMs, nowMs }: Timing): Parts 
   return sentences.flatMap((parts, index) => (index === 0 ? parts : [plain(" "), ...parts]));
 }
 
-function describeCulprit(own: TimeSpent, { run, group, usualMs }: Culprit, nowMs: number): Parts {
+function describeCulprit(
+  own: TimeSpent,
+  { run, group, usualMs }: SlowestStepGroup,
+  nowMs: number,
+): Parts {
   const { pathMs, count, failedTries, longest } = group;
   const link = { text: `${run.service} / ${run.handler}`, is: "invocation", id: run.id } as const;
   const what = [
@@ -53,7 +57,7 @@ function describeCulprit(own: TimeSpent, { run, group, usualMs }: Culprit, nowMs
   ];
   const usual = usualMs === undefined ? "" : `, usually ${formatElapsed(usualMs)}`;
   if (longest?.isOpen === true && count === 1) {
-    const end = [plain(": "), since(longest.startMs, nowMs), plain(` so far${usual}.`)];
+    const end = [plain(": "), timeSince(longest.startMs, nowMs), plain(` so far${usual}.`)];
     return [plain("The time goes into "), ...what, ...end];
   }
   const tries = failedTries === 1 ? "1 try" : `${failedTries} tries`;

@@ -9,10 +9,10 @@ const STREAMS_MAX = 64;
 const RETRY = Buffer.from("retry: 1000\n\n");
 
 /** An empty comment that keeps an idle connection alive. */
-export const SIGN_OF_LIFE = Buffer.from(":\n\n");
+export const KEEP_ALIVE_COMMENT = Buffer.from(":\n\n");
 
 /** Encodes one event. A client that reconnects sends the last `id` back as `last-event-id`. */
-export function eventOf<Name extends keyof ChangeEvents>(
+export function encodeServerSentEvent<Name extends keyof ChangeEvents>(
   name: Name,
   data: ChangeEvents[Name],
   id: string,
@@ -24,7 +24,7 @@ export function eventOf<Name extends keyof ChangeEvents>(
 /**
  * Limits the number of open event streams, so that forgotten browser tabs cannot exhaust the node.
  */
-export class StreamPlaces {
+export class EventStreamLimiter {
   #taken = 0;
 
   get taken(): number {

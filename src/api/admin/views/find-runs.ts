@@ -12,7 +12,7 @@ interface Search {
 }
 
 /** Maximum wait for the index while it is being built. */
-const PATIENCE_MS = 2_000;
+const INDEX_TIMEOUT_MS = 2_000;
 
 interface Found extends Pick<InvocationList, "invocations"> {
   /** The index is fully built, so the list has no gaps. */
@@ -24,7 +24,7 @@ interface Found extends Pick<InvocationList, "invocations"> {
 /**
  * Searches the index of invocations for the server's own use, such as samples and state history.
  */
-export async function findRuns(
+export async function searchInvocations(
   { introspection }: Pick<AdminServices, "introspection">,
   { names, others, sort, limit }: Search,
 ): Promise<Found> {
@@ -33,7 +33,7 @@ export async function findRuns(
     return { field: field as TextField, values: [{ parts: [name] }] };
   });
   const terms = [...named, ...others].map((condition) => ({ ...condition, isNot: false }));
-  const page = { sort, limit, after: undefined, patienceMs: PATIENCE_MS };
+  const page = { sort, limit, after: undefined, patienceMs: INDEX_TIMEOUT_MS };
   const answer = await introspection.ask({ kind: "list", terms, ...page });
   const { invocations, indexing, next_page } = decodeJson<InvocationList>(answer);
   const isIndexed = indexing === null;

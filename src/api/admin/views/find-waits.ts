@@ -15,27 +15,27 @@ import {
 } from "#core/model/index";
 import { nameInScope } from "#runtime/calls/inherited-scope";
 import { type InvocationWait, type PartitionState, waitOf } from "#runtime/partition/index";
-import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
+import { type AttemptInfo, type AttemptOf, linkToInvocation } from "./invocation-link.ts";
 import { type KeyQueue, positionIn } from "./key-queue.ts";
-import { limitWaitOf, type Places } from "./limit-waits.ts";
+import { limitWaitOf, type QueuePositions } from "./limit-waits.ts";
 
 /**
  * Everything that an invocation waits for, and whether it needs one of these things or all of them.
  */
-export interface Waits {
+export interface InvocationWaits {
   readonly waitingFor: readonly WaitingFor[];
   readonly needs: "one" | "all";
 }
 
 /** An invocation and the state around it, as the leader of its partition sees them. */
-export interface Inspected {
+export interface InspectedInvocation {
   readonly id: InvocationId;
   readonly status: InvocationStatus;
   readonly state: PartitionState;
   readonly attemptOf: AttemptOf;
   /** The queue of calls that wait for the invocation's key. */
   readonly keyQueue: KeyQueue;
-  readonly places?: Places | undefined;
+  readonly positions?: QueuePositions | undefined;
   readonly isHeld?: ((service: string) => boolean) | undefined;
 }
 
@@ -44,12 +44,12 @@ const AWAITING_VERSION = 7;
 /** Maximum awaited things that are listed. A handler may await thousands. */
 const WAITS_MAX = 100;
 
-export function findWaits(inspected: Inspected): Waits {
-  const { id, status, state, attemptOf, places } = inspected;
+export function findWaits(inspected: InspectedInvocation): InvocationWaits {
+  const { id, status, state, attemptOf, positions } = inspected;
   const wait = waitOf(state, id);
   if (wait === undefined) return NOTHING;
-  const one = (facts: object): Waits => ({
-    waitingFor: [{ since: formatTime(wait.sinceMs), step_index: null, ...facts } as WaitingFor],
+  const one = (fields: object): InvocationWaits => ({
+    waitingFor: [{ since: formatTime(wait.sinceMs), step_index: null, ...fields } as WaitingFor],
     needs: "all",
   });
   const { reason } = wait;
@@ -57,12 +57,12 @@ export function findWaits(inspected: Inspected): Waits {
     case "delay":
       return one({ kind: "start", until: formatTime(reason.untilMs) });
     case "key": {
-      const holder = reason.holder && linkTo(state, reason.holder, { attemptOf });
+      const holder = reason.holder && linkToInvocation(state, reason.holder, { attemptOf });
       const position = positionIn(inspected.keyQueue, reason.sequence);
       return one({ kind: "lock", holder: holder ?? null, position });
     }
     case "group": {
-      const { runner = null, dueMs } = places?.groups?.get(id) ?? {};
+      const { runner = null, dueMs } = positions?.groups?.get(id) ?? {};
       const until = dueMs === undefined ? null : formatTime(dueMs);
       return one({ kind: "group", mode: reason.mode, runner, until });
     }
@@ -71,7 +71,7 @@ export function findWaits(inspected: Inspected): Waits {
     case "paused-queue":
       return one({ kind: "queue", queue: queueIdOf({ id, ...status.metadata }) });
     case "ticket":
-      return one(limitWaitOf(reason.ticket, places));
+      return one(limitWaitOf(reason.ticket, positions));
     case "scope":
       return one({ kind: "limit", path: reason.path, limit: reason.concurrency ?? null });
     case "paused":
@@ -86,14 +86,14 @@ export function findWaits(inspected: Inspected): Waits {
   }
 }
 
-const NOTHING: Waits = { waitingFor: [], needs: "all" };
+const NOTHING: InvocationWaits = { waitingFor: [], needs: "all" };
 
 /** Returns the waits of the current attempt or its retry, or undefined if no attempt has begun. */
 function duringAttempt(
-  inspected: Inspected,
+  inspected: InspectedInvocation,
   wait: InvocationWait,
-  attempt: Attempt | undefined,
-): Waits | undefined {
+  attempt: AttemptInfo | undefined,
+): InvocationWaits | undefined {
   if (attempt === undefined || attempt.phase === "ready") return undefined;
   if (attempt.phase === "running") return awaited(inspected, wait, attempt.lastAwaitingOn);
   const { nextRetryAtMs, lastFailure } = attempt;
@@ -111,11 +111,11 @@ function duringAttempt(
  * all open steps.
  */
 function awaited(
-  inspected: Inspected,
+  inspected: InspectedInvocation,
   { permits }: InvocationWait,
   future: Future | undefined,
-): Waits {
-  const { id, status, state, places } = inspected;
+): InvocationWaits {
+  const { id, status, state, positions } = inspected;
   const { entries, notifications } = state.journals.view(id);
   const reader = stepsIn(id, entries);
   const steps: Step[] = [];
@@ -140,9 +140,11 @@ function awaited(
   }
   for (const step of steps.slice(0, WAITS_MAX - waitingFor.length)) {
     const permit = permits.find(({ completionId }) => reader.waitingFor(completionId) === step);
-    const facts = { since: formatTime(step.startMs), step_index: step.index };
+    const fields = { since: formatTime(step.startMs), step_index: step.index };
     waitingFor.push(
-      permit ? { ...facts, ...limitWaitOf(permit.ticket, places) } : waitForStep(step, inspected),
+      permit
+        ? { ...fields, ...limitWaitOf(permit.ticket, positions) }
+        : waitForStep(step, inspected),
     );
   }
   return { waitingFor, needs: future !== undefined && needsOne(future) ? "one" : "all" };
@@ -169,17 +171,17 @@ function needsOne({ combinator, completions, signals, namedSignals, nested }: Fu
 
 function waitForSignal(id: InvocationId, signal: number | string): WaitingFor {
   const name = nameOfSignal(id, signal);
-  const facts = { since: null, step_index: null };
+  const fields = { since: null, step_index: null };
   return typeof signal === "string"
-    ? { kind: "signal", signal: name, ...facts }
-    : { kind: "awakeable", awakeable: name, ...facts };
+    ? { kind: "signal", signal: name, ...fields }
+    : { kind: "awakeable", awakeable: name, ...fields };
 }
 
 /**
  * Adds the scope to the name of a stream that is being read. The journal does not record that a
  * read inherited its scope, so this checks the waiters of the scoped stream.
  */
-function withScope(key: string, { id, status, state }: Inspected): string {
+function withScope(key: string, { id, status, state }: InspectedInvocation): string {
   const { scope } = status.metadata.target;
   if (scope === undefined) return key;
   const name = nameInScope(key, scope);
@@ -189,26 +191,31 @@ function withScope(key: string, { id, status, state }: Inspected): string {
 
 function waitForStep(
   { kind, name, index, startMs, called, untilMs }: Step,
-  inspected: Inspected,
+  inspected: InspectedInvocation,
 ): WaitingFor {
   const { state, attemptOf } = inspected;
-  const facts = { since: formatTime(startMs), step_index: index };
+  const fields = { since: formatTime(startMs), step_index: index };
   if (kind === "sleep" && untilMs !== undefined) {
-    return { kind: "timer", name: name === "" ? null : name, until: formatTime(untilMs), ...facts };
+    return {
+      kind: "timer",
+      name: name === "" ? null : name,
+      until: formatTime(untilMs),
+      ...fields,
+    };
   }
-  if (kind === "get-promise") return { kind: "promise", promise: name, ...facts };
+  if (kind === "get-promise") return { kind: "promise", promise: name, ...fields };
   const id = called?.id as InvocationId | null | undefined;
   const target = called?.target ?? null;
   const stream = target?.handler === "read" ? calledStream(target) : undefined;
   if (stream !== undefined)
-    return { kind: "stream", stream: withScope(stream, inspected), ...facts };
+    return { kind: "stream", stream: withScope(stream, inspected), ...fields };
   if (target !== null && isInvocationless(target.service)) {
-    return { kind: "run", name: name || `${target.service}/${target.handler}`, ...facts };
+    return { kind: "run", name: name || `${target.service}/${target.handler}`, ...fields };
   }
   if (id !== undefined && id !== null) {
-    const link = linkTo(state, id, { attemptOf, target });
+    const link = linkToInvocation(state, id, { attemptOf, target });
     const unknown = { id, service: "", key: null, handler: "", scope: null, state: null };
-    return { kind: "call", called: link ?? unknown, ...facts };
+    return { kind: "call", called: link ?? unknown, ...fields };
   }
-  return { kind: "run", name: name === "" ? kind : name, ...facts };
+  return { kind: "run", name: name === "" ? kind : name, ...fields };
 }

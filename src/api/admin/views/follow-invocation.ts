@@ -11,13 +11,13 @@ import {
   type ProgressUpdate,
 } from "#runtime/partition/index";
 import { invalidField } from "../admin-error.ts";
-import { eventOf, SIGN_OF_LIFE } from "./event-stream.ts";
-import { ask } from "./inspectors.ts";
-import { columnsOf } from "./step-columns.ts";
-import { keepPace, waitForNews } from "./wait-for-news.ts";
+import { encodeServerSentEvent, KEEP_ALIVE_COMMENT } from "./event-stream.ts";
+import { queryPartition } from "./inspectors.ts";
+import { stepColumnsOf } from "./step-columns.ts";
+import { throttleEvents, waitForUpdate } from "./wait-for-news.ts";
 
 /** The position from which a client resumes following an invocation. */
-export interface FollowedFrom {
+export interface FollowPosition {
   /**
    * The incarnation of the invocation that the client followed. Undefined if the client has
    * received no event yet.
@@ -42,10 +42,13 @@ const STEPS_MAX = 5_000;
  * Interval at which a running or queued invocation is polled, since some of its changes are not in
  * the journal.
  */
-const LOOK_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 
 /** @throws AdminError if `lastEventId` does not have the form that nodes send */
-export function followedFrom(lastEventId: string | undefined, length: number): FollowedFrom {
+export function parseFollowPosition(
+  lastEventId: string | undefined,
+  length: number,
+): FollowPosition {
   if (lastEventId === undefined || lastEventId === "") {
     return { incarnation: undefined, length, isOver: false };
   }
@@ -57,14 +60,14 @@ export function followedFrom(lastEventId: string | undefined, length: number): F
 /** Yields the events of an invocation, until the invocation ends or the client disconnects. */
 export async function* followInvocation(
   id: InvocationId,
-  { from, client }: { readonly from: FollowedFrom; readonly client: AbortSignal },
+  { from, client }: { readonly from: FollowPosition; readonly client: AbortSignal },
   services: FollowServices,
 ): AsyncGenerator<Uint8Array> {
   const events = new PageEvents(id, from, services);
   try {
     while (!events.isOver && !client.aborted) {
       yield* events.next(client);
-      if (!events.isOver) await keepPace(client);
+      if (!events.isOver) await throttleEvents(client);
     }
   } catch (error) {
     if (!client.aborted) throw error;
@@ -75,15 +78,15 @@ export async function* followInvocation(
 class PageEvents {
   readonly #id: InvocationId;
   readonly #inspection: PartitionInspection;
-  readonly #from: FollowedFrom;
+  readonly #from: FollowPosition;
   readonly #follower: ProgressFollower;
   readonly #reader: StepReader;
   #epochMs: number | undefined;
-  #news: Promise<ProgressUpdate> | undefined;
-  #told = "";
+  #pendingUpdate: Promise<ProgressUpdate> | undefined;
+  #lastSentView = "";
   isOver = false;
 
-  constructor(id: InvocationId, from: FollowedFrom, { partitions, inspection }: FollowServices) {
+  constructor(id: InvocationId, from: FollowPosition, { partitions, inspection }: FollowServices) {
     this.#id = id;
     this.#from = from;
     this.#inspection = inspection;
@@ -95,27 +98,27 @@ class PageEvents {
   }
 
   async *next(client: AbortSignal): AsyncGenerator<Uint8Array> {
-    this.#news ??= this.#follower.next(client);
-    const heard = await waitForNews(this.#news, LOOK_MS, client);
-    if (heard === undefined) {
-      if (!client.aborted) yield (await this.#look()) ?? SIGN_OF_LIFE;
+    this.#pendingUpdate ??= this.#follower.next(client);
+    const received = await waitForUpdate(this.#pendingUpdate, POLL_INTERVAL_MS, client);
+    if (received === undefined) {
+      if (!client.aborted) yield (await this.#viewEventIfChanged()) ?? KEEP_ALIVE_COMMENT;
       return;
     }
-    this.#news = undefined;
+    this.#pendingUpdate = undefined;
     const steps = new Map<number, Step>();
-    let news = heard.value;
-    while (news.kind === "progress") {
-      this.#addSteps(news.progress, steps);
-      if (!news.progress.hasMore || steps.size >= STEPS_MAX) break;
-      news = await this.#follower.next(client);
+    let update = received.value;
+    while (update.kind === "progress") {
+      this.#addSteps(update.progress, steps);
+      if (!update.progress.hasMore || steps.size >= STEPS_MAX) break;
+      update = await this.#follower.next(client);
     }
-    if (news.kind === "replaced") {
+    if (update.kind === "replaced") {
       this.isOver = true;
-      return yield eventOf("reload", {}, "");
+      return yield encodeServerSentEvent("reload", {}, "");
     }
     if (steps.size > 0) yield this.#stepsEvent([...steps.values()]);
-    if (news.kind === "gone") return yield this.#end();
-    const view = await this.#look();
+    if (update.kind === "gone") return yield this.#end();
+    const view = await this.#viewEventIfChanged();
     if (view !== undefined) yield view;
     if (this.#follower.known.mark === "completed") yield this.#end();
   }
@@ -132,30 +135,36 @@ class PageEvents {
 
   #stepsEvent(steps: readonly Step[]): Uint8Array {
     const { length } = this.#reader;
-    const columns = columnsOf(steps, { epochMs: this.#epochMs ?? 0, previewBytes: PREVIEW_BYTES });
-    return eventOf("steps", { length, steps: columns }, this.#eventId);
+    const columns = stepColumnsOf(steps, {
+      epochMs: this.#epochMs ?? 0,
+      previewBytes: PREVIEW_BYTES,
+    });
+    return encodeServerSentEvent("steps", { length, steps: columns }, this.#eventId);
   }
 
   /**
    * Reads the invocation's view, and returns it as an event. Returns undefined if it is unchanged
    * since the last event.
    */
-  async #look(): Promise<Uint8Array | undefined> {
+  async #viewEventIfChanged(): Promise<Uint8Array | undefined> {
     const inspection = this.#inspection;
     const partitionId = inspection.partitionOf(this.#id);
-    const bytes = await ask(inspection, "console.invocation", { partitionId, id: this.#id });
+    const bytes = await queryPartition(inspection, "console.invocation", {
+      partitionId,
+      id: this.#id,
+    });
     if (bytes === undefined) return undefined;
     const view = JSON.parse(Buffer.from(bytes).toString()) as InvocationView;
     // Compare without the time and the sentence, whose durations change constantly.
-    const facts = JSON.stringify({ ...view, as_of: "", sentence: [] });
-    if (facts === this.#told) return undefined;
-    this.#told = facts;
-    return eventOf("invocation", view, this.#eventId);
+    const viewJson = JSON.stringify({ ...view, as_of: "", sentence: [] });
+    if (viewJson === this.#lastSentView) return undefined;
+    this.#lastSentView = viewJson;
+    return encodeServerSentEvent("invocation", view, this.#eventId);
   }
 
   #end(): Uint8Array {
     this.isOver = true;
-    return eventOf("end", {}, `${this.#eventId}.over`);
+    return encodeServerSentEvent("end", {}, `${this.#eventId}.over`);
   }
 
   get #eventId(): string {

@@ -7,7 +7,7 @@ import { type StepReader, stepsIn } from "#core/journal/index";
 import type { InvocationId, JournalEntry } from "#core/model/index";
 
 /** Entries or steps per chunk. A chunk takes a few milliseconds. */
-const TURN_ITEMS = 1_000;
+const CHUNK_ITEMS = 1_000;
 /**
  * Entries that are read before the first yield. The number is small, since a list reads up to a
  * hundred journals.
@@ -15,14 +15,14 @@ const TURN_ITEMS = 1_000;
 const FREE_ENTRIES = 50;
 
 /** @param countOf returns the number of entries or steps in an item */
-export async function* inTurns<T>(
+export async function* inChunks<T>(
   items: readonly T[],
   countOf: (item: T) => number = () => 1,
 ): AsyncGenerator<readonly T[]> {
   let [start, count] = [0, 0];
   for (const [at, item] of items.entries()) {
     count += countOf(item);
-    if (count < TURN_ITEMS) continue;
+    if (count < CHUNK_ITEMS) continue;
     yield items.slice(start, at + 1);
     [start, count] = [at + 1, 0];
     await nextTurn();
@@ -34,7 +34,7 @@ export async function* inTurns<T>(
  * Reads a journal's steps in chunks. A later call of `stepsIn` then has to read only the entries
  * that were added since.
  */
-export async function stepsInTurns(
+export async function readStepsInChunks(
   id: InvocationId,
   entries: readonly JournalEntry[],
 ): Promise<StepReader> {
@@ -42,7 +42,7 @@ export async function stepsInTurns(
   // Other queries may advance the same reader while this loop yields.
   while (reader.length < entries.length) {
     await nextTurn();
-    reader.readOn(entries, TURN_ITEMS);
+    reader.readOn(entries, CHUNK_ITEMS);
   }
   return reader;
 }

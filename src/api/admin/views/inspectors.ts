@@ -6,84 +6,84 @@ import type { Clock } from "#base/clock";
 import type { InvocationId } from "#core/model/index";
 import type { InspectedPartition, Inspector, PartitionInspection } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
-import { type AboutQuestion, readAboutLines } from "./about-lines.ts";
-import { countTimers, type TimersQuestion } from "./coming-timers.ts";
-import { describeLines } from "./describe-lines.ts";
-import { type Moment, viewInvocation } from "./invocation-view.ts";
+import { type PayloadSummaryQuery, readPayloadSummaries } from "./about-lines.ts";
+import { countTimers, type TimersQuery } from "./coming-timers.ts";
+import { describeListRows } from "./describe-lines.ts";
+import { type InspectorContext, viewInvocation } from "./invocation-view.ts";
 import {
   findSteps,
-  type JournalQuestion,
-  type PayloadQuestion,
+  type JournalQuery,
   readPayload,
-  type StepsQuestion,
+  type StepPayloadQuery,
+  type StepsQuery,
   viewJournal,
 } from "./journal-view.ts";
-import { compareKeptState, type KeptStateQuestion } from "./kept-state.ts";
+import { compareKeptState, type KeptStateQuery } from "./kept-state.ts";
 import { KeyQueues } from "./key-queue.ts";
-import { countExpiring, type ExpiryQuestion } from "./object-expiry.ts";
-import { listObjects, type ObjectsQuestion } from "./object-list.ts";
+import { countExpiring, type ExpiryQuery } from "./object-expiry.ts";
+import { listObjects, type ObjectsQuery } from "./object-list.ts";
 import {
-  type ObjectQuestion,
+  type ObjectQuery,
   readStateValue,
-  type StateValueQuestion,
+  type StateValueQuery,
   viewObject,
 } from "./object-view.ts";
-import { type HistoryQuestion, viewStateHistory } from "./state-history.ts";
+import { type StateHistoryQuery, viewStateHistory } from "./state-history.ts";
 import {
   findLastAppends,
-  type LastAppendsQuestion,
+  type LastAppendsQuery,
   listStreams,
-  type StreamsQuestion,
+  type StreamsQuery,
   viewStream,
 } from "./stream-view.ts";
-import { readTimeSpent, type TimesQuestion } from "./time-spent.ts";
-import { type PayloadsQuestion, readWholePayloads } from "./whole-payloads.ts";
+import { readTimeSpent, type TimeSpentQuery } from "./time-spent.ts";
+import { type PayloadsQuery, readWholePayloads } from "./whole-payloads.ts";
 
 /**
  * The request of each query, by name. Nodes of different versions query each other, so fields may
  * only be added.
  */
-export interface Questions {
+export interface InspectorQueries {
   readonly "console.invocation": { readonly id: InvocationId };
   readonly "console.lines": { readonly ids: readonly InvocationId[] };
-  readonly "console.expiry": ExpiryQuestion;
-  readonly "console.timers": TimersQuestion;
-  readonly "console.about": AboutQuestion;
-  readonly "console.journal": JournalQuestion;
-  readonly "console.payload": PayloadQuestion;
-  readonly "console.payloads": PayloadsQuestion;
-  readonly "console.steps": StepsQuestion;
+  readonly "console.expiry": ExpiryQuery;
+  readonly "console.timers": TimersQuery;
+  readonly "console.about": PayloadSummaryQuery;
+  readonly "console.journal": JournalQuery;
+  readonly "console.payload": StepPayloadQuery;
+  readonly "console.payloads": PayloadsQuery;
+  readonly "console.steps": StepsQuery;
   readonly "console.times": { readonly id: InvocationId };
-  readonly "console.sampled-times": TimesQuestion;
-  readonly "console.state-history": HistoryQuestion;
-  readonly "console.kept-state": KeptStateQuestion;
-  readonly "console.objects": ObjectsQuestion;
-  readonly "console.object": ObjectQuestion;
-  readonly "console.state-value": StateValueQuestion;
-  readonly "console.streams": StreamsQuestion;
+  readonly "console.sampled-times": TimeSpentQuery;
+  readonly "console.state-history": StateHistoryQuery;
+  readonly "console.kept-state": KeptStateQuery;
+  readonly "console.objects": ObjectsQuery;
+  readonly "console.object": ObjectQuery;
+  readonly "console.state-value": StateValueQuery;
+  readonly "console.streams": StreamsQuery;
   readonly "console.stream": { readonly id: InvocationId };
-  readonly "console.last-appends": LastAppendsQuestion;
+  readonly "console.last-appends": LastAppendsQuery;
 }
 
 type Answers = {
-  readonly [Name in keyof Questions]: (
+  readonly [Name in keyof InspectorQueries]: (
     partition: InspectedPartition,
-    question: Questions[Name],
-    moment: Moment,
+    query: InspectorQueries[Name],
+    context: InspectorContext,
   ) => Promise<unknown>;
 };
 
 const ANSWERS: Answers = {
-  "console.invocation": (partition, { id }, moment) => viewInvocation(partition, id, moment),
-  "console.lines": describeLines,
+  "console.invocation": (partition, { id }, context) => viewInvocation(partition, id, context),
+  "console.lines": describeListRows,
   "console.expiry": countExpiring,
   "console.timers": countTimers,
-  "console.about": readAboutLines,
+  "console.about": readPayloadSummaries,
   "console.journal": viewJournal,
   "console.payload": readPayload,
   "console.payloads": readWholePayloads,
   "console.steps": findSteps,
-  "console.times": (partition, { id }, moment) => readTimeSpent(partition, { ids: [id] }, moment),
+  "console.times": (partition, { id }, context) => readTimeSpent(partition, { ids: [id] }, context),
   "console.sampled-times": readTimeSpent,
   "console.state-history": viewStateHistory,
   "console.kept-state": compareKeptState,
@@ -99,18 +99,18 @@ const ANSWERS: Answers = {
 export function createInspectors(
   clock: Clock,
   schema: () => SchemaSnapshot,
-  traceOf?: Moment["traceOf"],
-  cluster?: Pick<Moment, "homes" | "isHeld">,
+  traceOf?: InspectorContext["traceOf"],
+  cluster?: Pick<InspectorContext, "coordinators" | "isHeld">,
 ): ReadonlyMap<string, Inspector> {
   const answers = Object.entries(ANSWERS) as [string, Answers[keyof Answers]][];
   const queues = new KeyQueues(clock);
   return new Map(
     answers.map(([name, answer]) => [
       name,
-      async (partition, question) => {
-        const moment = { nowMs: Math.floor(clock.nowMs()), schema: schema(), queues, traceOf };
-        const { hidesPlaces, limits } = question as Pick<Moment, "hidesPlaces" | "limits">;
-        return answer(partition, question as never, { ...moment, ...cluster, hidesPlaces, limits });
+      async (partition, query) => {
+        const context = { nowMs: Math.floor(clock.nowMs()), schema: schema(), queues, traceOf };
+        const { hidesPlaces, limits } = query as Pick<InspectorContext, "hidesPlaces" | "limits">;
+        return answer(partition, query as never, { ...context, ...cluster, hidesPlaces, limits });
       },
     ]),
   );
@@ -120,7 +120,7 @@ export function createInspectors(
  * Maximum wait for a leader, for queries that only add detail to another response. Leaders of
  * earlier versions refuse an unknown query as if they were not the leader.
  */
-const PATIENCE_MS: Readonly<Partial<Record<keyof Questions, number>>> = {
+const LEADER_TIMEOUT_MS: Readonly<Partial<Record<keyof InspectorQueries, number>>> = {
   "console.about": 0,
   "console.timers": 0,
   "console.sampled-times": 0,
@@ -134,15 +134,15 @@ const PATIENCE_MS: Readonly<Partial<Record<keyof Questions, number>>> = {
 /**
  * Sends a query to the leader of a partition. Resolves with undefined if the leader found nothing.
  */
-export function ask<Name extends keyof Questions>(
+export function queryPartition<Name extends keyof InspectorQueries>(
   inspection: PartitionInspection,
   name: Name,
-  { partitionId, ...question }: Questions[Name] & { readonly partitionId: number },
+  { partitionId, ...query }: InspectorQueries[Name] & { readonly partitionId: number },
 ): Promise<Uint8Array | undefined> {
   return inspection.inspect({
     partitionId,
     name,
-    request: question,
-    leaderTimeoutMs: PATIENCE_MS[name],
+    request: query,
+    leaderTimeoutMs: LEADER_TIMEOUT_MS[name],
   });
 }

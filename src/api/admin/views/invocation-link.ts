@@ -6,7 +6,7 @@ import type { InvocationId } from "#core/model/index";
 import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
 
 /** Status of an invocation's attempts, as the node that runs the invocation reports it. */
-export type Attempt = NonNullable<ReturnType<InspectedPartition["attemptOf"]>>;
+export type AttemptInfo = NonNullable<ReturnType<InspectedPartition["attemptOf"]>>;
 
 export type AttemptOf = InspectedPartition["attemptOf"];
 
@@ -14,7 +14,7 @@ export type AttemptOf = InspectedPartition["attemptOf"];
  * Returns a link to another invocation. The link has no state if the invocation is in another
  * partition.
  */
-export function linkTo(
+export function linkToInvocation(
   state: PartitionState,
   id: InvocationId,
   { attemptOf, target }: { readonly attemptOf: AttemptOf; readonly target?: TargetView | null },

@@ -25,11 +25,11 @@ import type { SchemaSnapshot } from "#runtime/schema/index";
 import type { TokenRestrictions } from "#security/permissions/limits";
 import { findHolds } from "./describe-holds.ts";
 import { describeInvocation } from "./describe-invocation.ts";
-import { findWaits, type Inspected } from "./find-waits.ts";
-import { stepsInTurns } from "./in-turns.ts";
-import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
+import { findWaits, type InspectedInvocation } from "./find-waits.ts";
+import { readStepsInChunks } from "./in-turns.ts";
+import { type AttemptInfo, type AttemptOf, linkToInvocation } from "./invocation-link.ts";
 import { type KeyQueues, NO_QUEUE } from "./key-queue.ts";
-import { findPlaces, type Places, withHolders } from "./limit-waits.ts";
+import { findQueuePositions, type QueuePositions, withHolders } from "./limit-waits.ts";
 import { findMissingCode } from "./missing-code.ts";
 import { plain } from "./sentence-parts.ts";
 
@@ -37,14 +37,14 @@ import { plain } from "./sentence-parts.ts";
  * Context of an inspector's query: the current time, the registered services, and what the client
  * may see.
  */
-export interface Moment {
+export interface InspectorContext {
   readonly nowMs: number;
   readonly schema: SchemaSnapshot;
   readonly queues: KeyQueues;
   /**
    * Queries the coordinator partitions of limits. Without it, waiting calls show no queue position.
    */
-  readonly homes?: PartitionInspection | undefined;
+  readonly coordinators?: PartitionInspection | undefined;
   /**
    * Hides queue positions, because the client may not learn how many calls of other clients wait.
    */
@@ -52,9 +52,9 @@ export interface Moment {
   /** The limits of the client's token. The client must not learn the ids of calls outside them. */
   readonly limits?: TokenRestrictions | undefined;
   /** Returns whether a cluster pause holds back the calls of a service. */
-  readonly isHeld?: Inspected["isHeld"];
+  readonly isHeld?: InspectedInvocation["isHeld"];
   /** Set if the queue positions were already fetched for many invocations in one batch. */
-  readonly places?: Places | undefined;
+  readonly positions?: QueuePositions | undefined;
   readonly traceOf?:
     | ((id: InvocationId, metadata: InvocationMetadata) => TraceView | undefined)
     | undefined;
@@ -64,34 +64,35 @@ export interface Moment {
 export async function viewInvocation(
   partition: InspectedPartition,
   id: InvocationId,
-  moment: Moment,
+  context: InspectorContext,
 ): Promise<InvocationView | undefined> {
-  const { nowMs } = moment;
+  const { nowMs } = context;
   const attemptOf: AttemptOf = (each) => partition.attemptOf(each);
   const before = await partition.read((state) => state.invocations.get(id));
   const reason = before?.kind === "paused" ? await reasonOfPause(partition, id) : undefined;
   const target = before?.kind === "completed" ? undefined : before?.metadata.target;
   const keyQueue =
-    target?.key === undefined ? NO_QUEUE : await moment.queues.read(partition, instanceOf(target));
+    target?.key === undefined ? NO_QUEUE : await context.queues.read(partition, instanceOf(target));
   if (before !== undefined) await readAhead(partition, id);
-  const places =
-    moment.places ?? (await withHolders(await findPlaces(partition, [id], moment), moment));
-  const known = { attemptOf, keyQueue, ...moment, places };
+  const positions =
+    context.positions ??
+    (await withHolders(await findQueuePositions(partition, [id], context), context));
+  const known = { attemptOf, keyQueue, ...context, positions };
   return partition.read((state) => {
-    const view = factsOf(state, id, known);
+    const view = viewFieldsOf(state, id, known);
     if (view === undefined) return undefined;
-    const facts = view.state === "paused" ? { ...view, failure: reason ?? null } : view;
-    const [wait] = facts.waiting_for;
+    const fields = view.state === "paused" ? { ...view, failure: reason ?? null } : view;
+    const [wait] = fields.waiting_for;
     const holderId = wait?.kind === "lock" ? (wait.holder?.id as InvocationId) : undefined;
-    const holder = holderId && factsOf(state, holderId, known);
-    const isCounted = (facts.tries ?? 0) >= eventCountOf(state, id);
+    const holder = holderId && viewFieldsOf(state, holderId, known);
+    const isCounted = (fields.tries ?? 0) >= eventCountOf(state, id);
     // A node counts tries only since it started, but the page lists all failed attempts. Leave out
     // a count that is too low.
-    const described = isCounted ? facts : { ...facts, tries: null };
+    const described = isCounted ? fields : { ...fields, tries: null };
     const sentence = describeInvocation(described, { nowMs, holder });
     const status = state.invocations.get(id);
     const isPausing = status?.kind === "invoked" && status.isPausing === true;
-    return { ...facts, sentence: isPausing ? [...sentence, PAUSING] : sentence };
+    return { ...fields, sentence: isPausing ? [...sentence, PAUSING] : sentence };
   });
 }
 
@@ -107,7 +108,7 @@ async function readAhead(partition: InspectedPartition, id: InvocationId): Promi
     if (atWork === undefined || (kind !== "invoked" && kind !== "suspended")) return undefined;
     return { id: atWork, entries: state.journals.view(atWork).entries };
   });
-  if (journal !== undefined) await stepsInTurns(journal.id, journal.entries);
+  if (journal !== undefined) await readStepsInChunks(journal.id, journal.entries);
 }
 
 const PAUSING = plain(" It pauses when the step that is running has ended.");
@@ -117,14 +118,14 @@ function eventCountOf(state: PartitionState, id: InvocationId): number {
   return status?.kind === "invoked" ? status.journal.eventCount : 0;
 }
 
-type Facts = Omit<InvocationView, "sentence">;
-type Known = Moment & Pick<Inspected, "attemptOf" | "keyQueue">;
+type ViewFields = Omit<InvocationView, "sentence">;
+type Known = InspectorContext & Pick<InspectedInvocation, "attemptOf" | "keyQueue">;
 
-function factsOf(
+function viewFieldsOf(
   state: PartitionState,
   id: InvocationId,
-  { attemptOf, keyQueue, nowMs, schema, traceOf, places, isHeld }: Known,
-): Facts | undefined {
+  { attemptOf, keyQueue, nowMs, schema, traceOf, positions, isHeld }: Known,
+): ViewFields | undefined {
   const status = state.invocations.get(id);
   if (status === undefined) return undefined;
   const attempt = status.kind === "invoked" ? attemptOf(id) : undefined;
@@ -134,7 +135,7 @@ function factsOf(
     state,
     attemptOf,
     keyQueue,
-    places,
+    positions,
     isHeld,
   });
   const { metadata } = status;
@@ -155,7 +156,7 @@ function factsOf(
     behind: holds.some(({ kind }) => kind === "key") ? keyQueue.length : 0,
     holds,
     ...timesOf(status),
-    ...attemptFacts(attempt),
+    ...attemptFields(attempt),
     failure: failureIn(status, attempt, () => stepsIn(id, state.journals.view(id).entries)),
     step_count: stepCountOf(status),
     deployment: pinOf(status)?.deploymentId ?? attempt?.lastAttemptDeploymentId ?? null,
@@ -165,7 +166,7 @@ function factsOf(
     limit_key: metadata.limitKey ?? null,
     called_by:
       invokedBy.kind === "service"
-        ? (linkTo(state, invokedBy.invocationId, {
+        ? (linkToInvocation(state, invokedBy.invocationId, {
             attemptOf,
             target: targetOf(invokedBy.target),
           }) ?? null)
@@ -208,7 +209,7 @@ function timesOf(status: InvocationStatus) {
   };
 }
 
-function attemptFacts(attempt: Attempt | undefined) {
+function attemptFields(attempt: AttemptInfo | undefined) {
   return {
     tries: attempt?.retryCount ?? null,
     next_try_at: timeOrNull(attempt?.nextRetryAtMs),
@@ -217,7 +218,7 @@ function attemptFacts(attempt: Attempt | undefined) {
 
 function failureIn(
   status: InvocationStatus,
-  attempt: Attempt | undefined,
+  attempt: AttemptInfo | undefined,
   steps: () => StepReader,
 ): FailureView | null {
   if (status.kind === "completed") {
@@ -229,7 +230,7 @@ function failureIn(
 
 /** Returns the error of a failed attempt, with the step at which it failed. */
 export function attemptFailureView(
-  cause: NonNullable<Attempt["lastFailure"]>,
+  cause: NonNullable<AttemptInfo["lastFailure"]>,
   steps: StepReader,
 ): FailureView {
   const { failure, relatedCommandIndex, relatedCommandName, relatedCommandType } = cause;
@@ -268,7 +269,7 @@ function isBeingCancelled(state: PartitionState, id: InvocationId, { kind }: Inv
  */
 export function missingCodeOf(
   status: InvocationStatus,
-  attempt: Attempt | undefined,
+  attempt: AttemptInfo | undefined,
   schema: SchemaSnapshot,
 ): MissingCode | null {
   if (status.kind === "completed") return null;
@@ -282,12 +283,12 @@ async function reasonOfPause(
   partition: InspectedPartition,
   id: InvocationId,
 ): Promise<FailureView | undefined> {
-  let reason: Attempt["lastFailure"];
+  let reason: AttemptInfo["lastFailure"];
   const tables = await partition.tables();
   for await (const [, { event }] of tables.events(id)) {
     if (event.kind !== "suspended") reason = event.cause ?? reason;
   }
   if (reason === undefined) return undefined;
   const { entries } = await partition.read((state) => state.journals.view(id));
-  return attemptFailureView(reason, await stepsInTurns(id, entries));
+  return attemptFailureView(reason, await readStepsInChunks(id, entries));
 }

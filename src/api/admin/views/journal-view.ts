@@ -10,11 +10,11 @@ import {
   type JournalEntry,
 } from "#core/model/index";
 import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
-import { stepsInTurns } from "./in-turns.ts";
-import { attemptFailureView, type Moment } from "./invocation-view.ts";
-import { columnsOf } from "./step-columns.ts";
+import { readStepsInChunks } from "./in-turns.ts";
+import { attemptFailureView, type InspectorContext } from "./invocation-view.ts";
+import { stepColumnsOf } from "./step-columns.ts";
 
-export interface JournalQuestion {
+export interface JournalQuery {
   readonly id: InvocationId;
   /** Journal index of the first step. */
   readonly from: number;
@@ -22,7 +22,7 @@ export interface JournalQuestion {
   readonly previewBytes: number;
 }
 
-export interface PayloadQuestion {
+export interface StepPayloadQuery {
   readonly id: InvocationId;
   readonly index: number;
   readonly part: "input" | "result";
@@ -36,14 +36,14 @@ const FOUND_MAX = 10;
 /** Returns a page of an invocation's steps, or undefined if there is no such invocation. */
 export async function viewJournal(
   partition: InspectedPartition,
-  { id, from, limit, previewBytes }: JournalQuestion,
-  { nowMs }: Moment,
+  { id, from, limit, previewBytes }: JournalQuery,
+  { nowMs }: InspectorContext,
 ): Promise<JournalView | undefined> {
   const stepsMax = Math.min(limit, Math.ceil(PREVIEW_BYTES_MAX / Math.max(1, 2 * previewBytes)));
   const view = await partition.read((state) => {
     const status = state.invocations.get(id);
     if (status === undefined) return undefined;
-    const { entries } = isForgotten(status) ? { entries: [] } : state.journals.view(id);
+    const { entries } = hasNoJournal(status) ? { entries: [] } : state.journals.view(id);
     const steps = readSteps(id, entries).filter(({ index }) => index >= from);
     const epochMs = entries[0]?.appendedAtMs ?? status.metadata.createdAtMs;
     const shown = steps.slice(0, stepsMax);
@@ -51,7 +51,7 @@ export async function viewJournal(
       as_of: formatTime(nowMs),
       length: entries.length,
       next: steps[stepsMax]?.index ?? null,
-      steps: columnsOf(shown, { epochMs, previewBytes }),
+      steps: stepColumnsOf(shown, { epochMs, previewBytes }),
       status,
     };
   });
@@ -73,11 +73,11 @@ function hasEvents(status: InvocationStatus): boolean {
  */
 export function readPayload(
   partition: InspectedPartition,
-  { id, index, part }: PayloadQuestion,
+  { id, index, part }: StepPayloadQuery,
 ): Promise<Uint8Array | undefined> {
   return partition.read((state) => {
     const status = state.invocations.get(id);
-    if (status === undefined || isForgotten(status)) return undefined;
+    if (status === undefined || hasNoJournal(status)) return undefined;
     const steps = readSteps(id, state.journals.view(id).entries);
     return steps.find((step) => step.index === index)?.[part];
   });
@@ -96,18 +96,18 @@ function readSteps(id: InvocationId, entries: readonly JournalEntry[]): readonly
  */
 export function ownSteps(state: PartitionState, id: InvocationId) {
   const status = state.invocations.get(id);
-  if (status === undefined || isForgotten(status)) return undefined;
+  if (status === undefined || hasNoJournal(status)) return undefined;
   const { restartedFrom, createdAtMs } = status.metadata;
   const steps = readSteps(id, state.journals.view(id).entries);
   const isOwn = ({ startMs }: Step) => startMs > createdAtMs;
   return { status, steps: restartedFrom === undefined ? steps : steps.filter(isOwn) };
 }
 
-export function isForgotten(status: InvocationStatus): boolean {
+export function hasNoJournal(status: InvocationStatus): boolean {
   return status.kind === "completed" && status.journalLength === 0;
 }
 
-export interface StepsQuestion {
+export interface StepsQuery {
   readonly id: InvocationId;
   /** Journal index or name of the step. The name of a call is `Service/handler`. */
   readonly step: number | string;
@@ -128,11 +128,11 @@ export function digestOf({ result, failure }: Partial<Pick<Step, "result" | "fai
 /** Returns the last few steps that match the index or name. */
 export function findSteps(
   partition: InspectedPartition,
-  { id, step: wanted }: StepsQuestion,
+  { id, step: wanted }: StepsQuery,
 ): Promise<readonly FoundStep[]> {
   return partition.read((state) => {
     const status = state.invocations.get(id);
-    if (status === undefined || isForgotten(status)) return [];
+    if (status === undefined || hasNoJournal(status)) return [];
     return readSteps(id, state.journals.view(id).entries)
       .filter(({ index, name, called }) => {
         const target = called?.target && `${called.target.service}/${called.target.handler}`;
@@ -160,7 +160,7 @@ export async function failedAttempts(
   if (!hasEvents(status)) return [];
   const steps =
     reader ??
-    (await stepsInTurns(id, await partition.read((state) => state.journals.view(id).entries)));
+    (await readStepsInChunks(id, await partition.read((state) => state.journals.view(id).entries)));
   const attempts: FailedAttempt[] = [];
   const tables = await partition.tables();
   for await (const [, { event, appendedAtMs }] of tables.events(id)) {

@@ -4,13 +4,13 @@ import { type InvocationId, instanceOf, shortenText } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { previewOf } from "./payload-preview.ts";
 
-export interface KeptStateQuestion {
+export interface KeptStateQuery {
   readonly id: InvocationId;
   /** Index of the last journal entry that is kept. */
   readonly from: number;
 }
 
-export interface KeptState {
+export interface KeptStateComparison {
   /** One readable line for each state key that differs, up to `SHOWN_MAX`. */
   readonly differences: readonly string[];
   /** The kept steps use the state, and another invocation may change it before the rerun starts. */
@@ -22,8 +22,8 @@ const SHOWN_BYTES_MAX = 120;
 
 export function compareKeptState(
   partition: InspectedPartition,
-  { id, from }: KeptStateQuestion,
-): Promise<KeptState> {
+  { id, from }: KeptStateQuery,
+): Promise<KeptStateComparison> {
   return partition.read((state) => {
     const status = state.invocations.get(id);
     let mayChange = false;

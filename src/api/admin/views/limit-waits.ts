@@ -20,9 +20,9 @@ import {
   waitOf,
 } from "#runtime/partition/index";
 import { isWithinRestrictions, type TokenRestrictions } from "#security/permissions/limits";
-import type { Moment } from "./invocation-view.ts";
+import type { InspectorContext } from "./invocation-view.ts";
 
-export interface Places {
+export interface QueuePositions {
   /** The wait of each ticket, by ticket name. */
   readonly tickets?: ReadonlyMap<string, LimitWaitRow>;
   /** The wait of each call in a group, by invocation id. */
@@ -47,12 +47,12 @@ const HOLDERS_MAX = 5;
  * Fetches the queue positions of invocations. Sends no query unless an invocation waits for a limit
  * or in a group.
  */
-export async function findPlaces(
+export async function findQueuePositions(
   partition: InspectedPartition,
   ids: readonly InvocationId[],
-  { homes, hidesPlaces, limits }: Moment,
-): Promise<Places> {
-  if (homes === undefined) return {};
+  { coordinators, hidesPlaces, limits }: InspectorContext,
+): Promise<QueuePositions> {
+  if (coordinators === undefined) return {};
   const tickets: Ticket[] = [];
   const seats: Seat[] = [];
   for (const id of ids) {
@@ -60,13 +60,15 @@ export async function findPlaces(
     if (wait?.reason.kind === "group") seats.push({ id, homeId: wait.reason.homeId });
     if (wait !== undefined) tickets.push(...ticketsOf(wait).slice(0, TICKETS_MAX));
   }
-  const places = await queryTicketPositions(homes, tickets);
+  const positions = await queryTicketPositions(coordinators, tickets);
   // A node of an earlier version reports only that the client has limits, not which limits.
   const mayName = hidesPlaces !== true || limits !== undefined;
-  const groups = mayName ? await unlessSilent(findRunners(homes, seats, limits)) : undefined;
-  if (hidesPlaces !== true) return { tickets: places, groups };
+  const groups = mayName
+    ? await unlessUnavailable(findRunners(coordinators, seats, limits))
+    : undefined;
+  if (hidesPlaces !== true) return { tickets: positions, groups };
   const hidden = { position: null, expected_at: null };
-  const own = Array.from(places, ([name, place]) => [name, { ...place, ...hidden }] as const);
+  const own = Array.from(positions, ([name, row]) => [name, { ...row, ...hidden }] as const);
   return { tickets: new Map(own), groups };
 }
 
@@ -75,14 +77,19 @@ export async function findPlaces(
  * coordinators search.
  */
 export async function withHolders(
-  places: Places,
-  { homes, hidesPlaces, limits }: Moment,
-): Promise<Places> {
-  const full = [...(places.tickets?.values() ?? [])].filter(({ cause }) => cause === "concurrency");
-  if (homes === undefined || (hidesPlaces === true && limits === undefined)) return places;
+  positions: QueuePositions,
+  { coordinators, hidesPlaces, limits }: InspectorContext,
+): Promise<QueuePositions> {
+  const full = [...(positions.tickets?.values() ?? [])].filter(
+    ({ cause }) => cause === "concurrency",
+  );
+  if (coordinators === undefined || (hidesPlaces === true && limits === undefined))
+    return positions;
   const query = { levels: [...new Set(full.map(({ path }) => path))], grantsMax: HOLDERS_MAX };
-  const holders = queryHolders(homes, query, (target) => isWithinRestrictions(limits, target));
-  return { ...places, holders: await unlessSilent(holders) };
+  const holders = queryHolders(coordinators, query, (target) =>
+    isWithinRestrictions(limits, target),
+  );
+  return { ...positions, holders: await unlessUnavailable(holders) };
 }
 
 /**
@@ -90,20 +97,22 @@ export async function withHolders(
  * the ids of calls outside the token's limits.
  */
 async function findRunners(
-  homes: PartitionInspection,
+  coordinators: PartitionInspection,
   seats: readonly Seat[],
   limits: TokenRestrictions | undefined,
 ): Promise<ReadonlyMap<InvocationId, GroupWait>> {
-  const places = await queryGroupWaits(homes, seats);
-  if (limits === undefined) return places;
-  const ids = [...places.values()].flatMap(({ runner }) => runner ?? []);
-  const calls = await queryCalls(homes, { ids, isBrief: true });
+  const positions = await queryGroupWaits(coordinators, seats);
+  if (limits === undefined) return positions;
+  const ids = [...positions.values()].flatMap(({ runner }) => runner ?? []);
+  const calls = await queryCalls(coordinators, { ids, isBrief: true });
   return new Map(
-    Array.from(places, ([id, place]) => {
-      const call = place.runner && calls.get(place.runner);
+    Array.from(positions, ([id, groupWait]) => {
+      const call = groupWait.runner && calls.get(groupWait.runner);
       return [
         id,
-        call && isWithinRestrictions(limits, call.target) ? place : { ...place, runner: undefined },
+        call && isWithinRestrictions(limits, call.target)
+          ? groupWait
+          : { ...groupWait, runner: undefined },
       ];
     }),
   );
@@ -113,7 +122,7 @@ async function findRunners(
  * Resolves with undefined if a query to another partition fails. The view then shows less instead
  * of waiting.
  */
-export function unlessSilent<T>(answer: Promise<T>): Promise<T | undefined> {
+export function unlessUnavailable<T>(answer: Promise<T>): Promise<T | undefined> {
   return answer.catch((error: unknown) => {
     if (error instanceof ServerError) return undefined;
     throw error;
@@ -124,17 +133,17 @@ function ticketsOf({ reason, permits }: InvocationWait): readonly Ticket[] {
   return reason.kind === "ticket" ? [reason.ticket] : permits.map(({ ticket }) => ticket);
 }
 
-export function limitWaitOf(ticket: Ticket, places: Places | undefined): TicketWait {
-  const found = places?.tickets?.get(ticketName(ticket));
+export function limitWaitOf(ticket: Ticket, positions: QueuePositions | undefined): TicketWait {
+  const found = positions?.tickets?.get(ticketName(ticket));
   if (found === undefined) return { kind: "limit", path: ticket.path, limit: null };
   const { path, rule, cause, allows, position, expected_at, resets_at, held_in, sinceMs } = found;
   const limit = cause === "concurrency" ? Number(allows) : null;
-  const place = { path, rule, cause, allows, position, expected_at, resets_at, held_in };
-  const holders = limit === null ? undefined : places?.holders?.get(path);
+  const details = { path, rule, cause, allows, position, expected_at, resets_at, held_in };
+  const holders = limit === null ? undefined : positions?.holders?.get(path);
   return {
     kind: "limit",
     limit,
-    ...place,
+    ...details,
     ...(holders && { holders }),
     since: formatTime(sinceMs),
   };

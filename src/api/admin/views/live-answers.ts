@@ -9,14 +9,14 @@ import type { ChangeReader, ClusterChanges } from "#runtime/partition/index";
 import { AdminError } from "../admin-error.ts";
 
 /** A JSON response and its ETag. */
-export interface LiveAnswer {
+export interface LiveResponse {
   /** A weak ETag, since it stays the same whatever the compression and the `as_of` time. */
   readonly etag: string;
   readonly bytes: Uint8Array;
 }
 
 /** A query that clients poll. */
-export interface LiveQuestion {
+export interface LiveQuery {
   /** Cache key. Equal queries have equal names. */
   readonly name: string;
   /**
@@ -56,7 +56,7 @@ interface Pace {
   readonly waited_ms?: number;
 }
 
-interface Made extends LiveAnswer {
+interface ComputedResponse extends LiveResponse {
   /** Sequence number of the computation. A response with a higher number is more recent. */
   readonly order: number;
   /** Number of changes that had been noted when the computation began. */
@@ -68,8 +68,8 @@ interface Made extends LiveAnswer {
 }
 
 interface Topic {
-  readonly question: LiveQuestion;
-  latest: Made | undefined;
+  readonly query: LiveQuery;
+  latest: ComputedResponse | undefined;
   /** Computation times of the last few refreshes. */
   costsMs: readonly number[];
   clientCount: number;
@@ -79,7 +79,7 @@ interface Topic {
   /** The next refresh, shared by all waiting clients. */
   next: Promise<void> | undefined;
   /** An immediate refresh, for clients that cannot wait for the next regular refresh. */
-  urgent: { readonly order: number; readonly made: Promise<Made> } | undefined;
+  urgent: { readonly order: number; readonly made: Promise<ComputedResponse> } | undefined;
 }
 
 /** Share of a CPU core that all refreshes together may use. */
@@ -109,19 +109,19 @@ const AS_OF = /"as_of":"[^"]*",?/;
  * Returns true if the client already has this response. `if-none-match` may list several ETags, and
  * proxies alter them: `W/"x"` may arrive as `"x"` or as `"x-gzip"`.
  */
-export function isKnown({ etag }: LiveAnswer, ifNoneMatch: string): boolean {
+export function matchesIfNoneMatch({ etag }: LiveResponse, ifNoneMatch: string): boolean {
   return ifNoneMatch.includes(etag.slice(etag.indexOf('"'), -1));
 }
 
 /**
- * Caches and refreshes the responses of the long-polling routes, which call it through `replyLive`.
+ * Caches and refreshes the responses of the long-polling routes, which call it through `replyWithLongPoll`.
  *
  * Each distinct query has a topic that holds its latest response. While clients wait, the class
  * subscribes to the cluster's changes and counts them. A response is stale once that count has
  * grown or its maximum age has passed. Stale topics are refreshed together, in rounds whose spacing
  * grows with their cost. A waiting client returns as soon as the latest ETag differs from its own.
  */
-export class LiveAnswers {
+export class LiveResponses {
   readonly #changes: Pick<ClusterChanges, "subscribe">;
   readonly #topics = new Map<string, Topic>();
   #reader: ChangeReader | undefined;
@@ -141,31 +141,31 @@ export class LiveAnswers {
   /**
    * Returns a response that includes everything applied so far.
    *
-   * @param goesOn whether the client will poll for changes. If so, it gets the cached response,
+   * @param willPoll whether the client will poll for changes. If so, it gets the cached response,
    *   provided that nothing has changed since
    * @param signal aborts when the client disconnects
    */
   async answer(
-    question: LiveQuestion,
-    goesOn: boolean,
+    query: LiveQuery,
+    willPoll: boolean,
     signal: AbortSignal = STAYS,
-  ): Promise<LiveAnswer> {
-    if (!goesOn) {
-      const made = await this.#make(question, false, signal);
+  ): Promise<LiveResponse> {
+    if (!willPoll) {
+      const made = await this.#make(query, false, signal);
       // Update the cache, so that the client cannot get an older response later.
-      const known = this.#topics.get(question.name);
+      const known = this.#topics.get(query.name);
       if (known !== undefined) keepNewest(known, made);
       return made;
     }
-    const topic = this.#topicOf(question);
+    const topic = this.#topicOf(query);
     const { latest } = topic;
     if (latest !== undefined && this.#isCurrent(latest)) return latest;
-    const made = await this.#make(question, false, signal);
+    const made = await this.#make(query, false, signal);
     keepNewest(topic, made);
     return made;
   }
 
-  #isCurrent({ isWhole, changeCount, staleAtMs }: Made): boolean {
+  #isCurrent({ isWhole, changeCount, staleAtMs }: ComputedResponse): boolean {
     const isSame = changeCount === this.#changeCount && this.#reader?.hasChanges === false;
     return isWhole && isSame && performance.now() < staleAtMs;
   }
@@ -177,18 +177,18 @@ export class LiveAnswers {
    *
    * @throws AdminError if too many clients wait
    */
-  async next(question: LiveQuestion, client: LiveClient): Promise<LiveAnswer | undefined> {
+  async next(query: LiveQuery, client: LiveClient): Promise<LiveResponse | undefined> {
     if (this.#clientCount >= CLIENTS_MAX) {
       const message = `${CLIENTS_MAX} clients wait for changes at this node; close some pages`;
       throw new AdminError("TOO_MANY_REQUESTS", message, { headers: { "retry-after": "10" } });
     }
     if (client.signal.aborted) return undefined;
-    const topic = this.#topicOf(question);
+    const topic = this.#topicOf(query);
     const isOver = AbortSignal.any([client.signal, AbortSignal.timeout(client.waitMs)]);
     const over = new Promise<void>((resolve) => {
       isOver.addEventListener("abort", () => resolve(), { once: true });
     });
-    const askedOrder = this.#lastOrder;
+    const orderAtRequest = this.#lastOrder;
     const isKept = topic.clientCount > 0 || topic.usedAtMs + USED_MS > performance.now();
     this.#clientCount++;
     topic.clientCount++;
@@ -198,18 +198,18 @@ export class LiveAnswers {
     try {
       // If no client has polled this query lately, the cached response may be stale, and so may the
       // client's.
-      if (!isKept) await Promise.race([this.#makeSince(topic, askedOrder), left]);
+      if (!isKept) await Promise.race([this.#makeSince(topic, orderAtRequest), left]);
       while (!isOver.aborted) {
         const { latest } = topic;
-        if (latest !== undefined && !isKnown(latest, client.known)) return latest;
+        if (latest !== undefined && !matchesIfNoneMatch(latest, client.known)) return latest;
         topic.next ??= this.#makeNext(topic).finally(() => {
           topic.next = undefined;
         });
         await Promise.race([topic.next, over]);
       }
       if (client.signal.aborted) return undefined;
-      const last = await Promise.race([this.#makeSince(topic, askedOrder), left]);
-      return last === undefined || isKnown(last, client.known) ? undefined : last;
+      const last = await Promise.race([this.#makeSince(topic, orderAtRequest), left]);
+      return last === undefined || matchesIfNoneMatch(last, client.known) ? undefined : last;
     } finally {
       this.#clientCount--;
       topic.clientCount--;
@@ -246,7 +246,7 @@ export class LiveAnswers {
    * Resolves with a response whose computation began after number `order`, or that is still
    * current.
    */
-  async #makeSince(topic: Topic, order: number): Promise<Made> {
+  async #makeSince(topic: Topic, order: number): Promise<ComputedResponse> {
     const { latest } = topic;
     if (latest !== undefined && (latest.order > order || this.#isCurrent(latest))) return latest;
     if (topic.urgent === undefined || topic.urgent.order <= order) {
@@ -256,16 +256,16 @@ export class LiveAnswers {
     return topic.urgent.made;
   }
 
-  #topicOf(question: LiveQuestion): Topic {
+  #topicOf(query: LiveQuery): Topic {
     this.#listen();
-    const known = this.#topics.get(question.name);
+    const known = this.#topics.get(query.name);
     if (known !== undefined) return known;
     for (const [name, { clientCount }] of this.#topics) {
       if (this.#topics.size < TOPICS_MAX) break;
       if (clientCount === 0) this.#topics.delete(name);
     }
     const topic: Topic = {
-      question,
+      query,
       latest: undefined,
       costsMs: [],
       clientCount: 0,
@@ -274,7 +274,7 @@ export class LiveAnswers {
       next: undefined,
       urgent: undefined,
     };
-    this.#topics.set(question.name, topic);
+    this.#topics.set(query.name, topic);
     return topic;
   }
 
@@ -317,10 +317,10 @@ export class LiveAnswers {
   }
 
   /** Computes a new response for all waiting clients. */
-  async #renew(topic: Topic): Promise<Made> {
+  async #renew(topic: Topic): Promise<ComputedResponse> {
     const { signal } = topic.wanted;
     try {
-      const made = await this.#make(topic.question, true, signal);
+      const made = await this.#make(topic.query, true, signal);
       topic.costsMs = [...topic.costsMs.slice(1 - COSTS), made.costMs];
       keepNewest(topic, made);
       return made;
@@ -331,8 +331,12 @@ export class LiveAnswers {
     }
   }
 
-  async #make(question: LiveQuestion, isRenewal: boolean, signal: AbortSignal): Promise<Made> {
-    const { answer, ageMsMax = AGE_MS_MAX } = question;
+  async #make(
+    query: LiveQuery,
+    isRenewal: boolean,
+    signal: AbortSignal,
+  ): Promise<ComputedResponse> {
+    const { answer, ageMsMax = AGE_MS_MAX } = query;
     const order = ++this.#lastOrder;
     const changeCount = this.#changeCount;
     const startMs = performance.now();
@@ -342,7 +346,7 @@ export class LiveAnswers {
       if (!isForgotten()) throw error;
       return {};
     });
-    if (isForgotten()) return this.#make(question, isRenewal, signal);
+    if (isForgotten()) return this.#make(query, isRenewal, signal);
     const { renew_in_ms = ageMsMax, waited_ms = 0, ...json }: Pace = found;
     const text = JSON.stringify(json);
     const digest = createHash("sha1").update(text.replace(AS_OF, "")).digest("base64url");
@@ -387,6 +391,6 @@ export class LiveAnswers {
   }
 }
 
-function keepNewest(topic: Topic, made: Made): void {
+function keepNewest(topic: Topic, made: ComputedResponse): void {
   if (made.order > (topic.latest?.order ?? 0)) topic.latest = made;
 }

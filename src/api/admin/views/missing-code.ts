@@ -9,7 +9,7 @@ import { findDeployment, type SchemaSnapshot } from "#runtime/schema/index";
 import { plain, quoted, strong } from "./sentence-parts.ts";
 
 /** The target and the pin, which together decide on which deployment an invocation runs. */
-export interface RunsOn {
+export interface InvocationRouting {
   readonly target: { readonly service: string; readonly handler: string };
   /**
    * The deployment on which the invocation started. The protocol version is left out if it is
@@ -26,7 +26,7 @@ export interface RunsOn {
  */
 export function findMissingCode(
   schema: SchemaSnapshot,
-  { target: { service, handler }, pin }: RunsOn,
+  { target: { service, handler }, pin }: InvocationRouting,
 ): Omit<MissingCode, "is_running"> | null {
   const latest = schema.resolveHandler(service, handler)?.deploymentId;
   const has = (id: DeploymentId) => schema.resolvePinnedHandler(id, service, handler) !== undefined;
@@ -35,32 +35,32 @@ export function findMissingCode(
   const known = schema.forAcceptedCalls;
   const id = pin?.deploymentId ?? known.resolveHandler(service, handler)?.deploymentId;
   const address = (id && known.deployment(id)?.uri) ?? null;
-  const facts = {
+  const details = {
     deployment: id ?? null,
     address,
     is_bound: pin !== undefined,
     elsewhere: latest !== undefined && canMove(schema, latest, pin) ? latest : null,
   };
-  if (id === undefined || address === null) return { reason: "unknown", ...facts };
+  if (id === undefined || address === null) return { reason: "unknown", ...details };
   if (schema.deployment(id) !== undefined) {
-    return pin === undefined ? null : { reason: "replaced", ...facts };
+    return pin === undefined ? null : { reason: "replaced", ...details };
   }
   const again = findDeployment(schema.document, { uri: address, additionalHeaders: [] }, []);
-  return again !== undefined && has(again.id) ? null : { reason: "removed", ...facts };
+  return again !== undefined && has(again.id) ? null : { reason: "removed", ...details };
 }
 
 /**
  * Returns whether the invocation can move to a deployment. A started invocation keeps its protocol
  * version.
  */
-function canMove(schema: SchemaSnapshot, id: DeploymentId, pin: RunsOn["pin"]): boolean {
+function canMove(schema: SchemaSnapshot, id: DeploymentId, pin: InvocationRouting["pin"]): boolean {
   const { minProtocolVersion: min = 0, maxProtocolVersion: max = 0 } = schema.deployment(id) ?? {};
   const { protocolVersion: version = max } = pin ?? {};
   return version >= min && version <= max;
 }
 
 /** Describes what is missing, and how the invocation can continue. */
-export function describeMissing(
+export function describeMissingCode(
   { reason, deployment, address, elsewhere, is_bound }: MissingCode,
   state: InvocationView["state"],
 ): readonly SentencePart[] {

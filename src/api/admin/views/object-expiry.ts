@@ -4,7 +4,7 @@ import { formatTime, splitInstance } from "#core/model/index";
 import type { ObjectTimes } from "#core/state-machine/objects/catalogue";
 import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
 
-export interface ExpiryQuestion {
+export interface ExpiryQuery {
   readonly service: string;
   /** Idle time after which an object expires. If null, the objects are only counted. */
   readonly expiresAfterMs: number | null;
@@ -12,7 +12,7 @@ export interface ExpiryQuestion {
   readonly after: string | null;
 }
 
-export interface ExpiryAnswer extends ExpiryCounts {
+export interface ExpiryResponse extends ExpiryCounts {
   /** Number of rows that were read, including those of other services. */
   readonly rowCount: number;
   /** Cursor of the next page, or null at the end of the partition. */
@@ -44,9 +44,9 @@ export function expiryOf(state: PartitionState, instance: string): ObjectExpiry 
 
 export async function countExpiring(
   partition: InspectedPartition,
-  { service, expiresAfterMs, after }: ExpiryQuestion,
+  { service, expiresAfterMs, after }: ExpiryQuery,
   { nowMs }: { readonly nowMs: number },
-): Promise<ExpiryAnswer> {
+): Promise<ExpiryResponse> {
   const row = await partition.read((state) => state.catalogue.services().get(service));
   // Writes are not timestamped while the service has no expiry, so the idle time would start now.
   const sinceMs = row?.expiresAfterMs === undefined ? nowMs : row.sinceMs;
@@ -63,9 +63,9 @@ export async function countExpiring(
       counts.objects++;
       if (expiresAfterMs === null) continue;
       const leftMs = idleSinceMs(sinceMs, value.times) + expiresAfterMs - nowMs;
-      const place = EXPIRY_SPANS.findLastIndex(([, spanMs]) => leftMs > spanMs) + 1;
+      const bucket = EXPIRY_SPANS.findLastIndex(([, spanMs]) => leftMs > spanMs) + 1;
       if (leftMs <= 0) counts.at_once++;
-      else later[place] = (later[place] ?? 0) + 1;
+      else later[bucket] = (later[bucket] ?? 0) + 1;
     }
   } while (next !== null && rowCount < ANSWER_ROWS_MAX);
   return { ...counts, rowCount, next };

@@ -9,10 +9,10 @@ import {
   scopesWithin,
   type TokenRestrictions,
 } from "#security/permissions/limits";
-import type { Moment } from "./invocation-view.ts";
+import type { InspectorContext } from "./invocation-view.ts";
 import type { KeyQueues } from "./key-queue.ts";
 
-export interface ObjectsQuestion {
+export interface ObjectsQuery {
   readonly service: string;
   /** Prefix of the key. */
   readonly prefix: string;
@@ -25,7 +25,7 @@ export interface ObjectsQuestion {
   readonly limits?: TokenRestrictions | undefined;
 }
 
-export interface ObjectsAnswer {
+export interface ObjectsResponse {
   readonly objects: readonly ListedObject[];
   /** Cursor of the next page, or null at the end of the partition. */
   readonly next: string | null;
@@ -39,23 +39,23 @@ export interface ObjectsAnswer {
 type Tables = Awaited<ReturnType<InspectedPartition["tables"]>>;
 
 /** Maximum objects scanned for one response. Most may belong to other services. */
-const LOOKS_MAX = 20_000;
+const SCANNED_MAX = 20_000;
 /** Maximum bytes of state scanned for one response. */
 const STATE_BYTES_MAX = 16 * 1024 * 1024;
 
 export async function listObjects(
   partition: InspectedPartition,
-  { service, prefix, scope, after, limit, limits }: ObjectsQuestion,
-  { queues }: Moment,
-): Promise<ObjectsAnswer> {
+  { service, prefix, scope, after, limit, limits }: ObjectsQuery,
+  { queues }: InspectorContext,
+): Promise<ObjectsResponse> {
   const tables = await partition.tables();
   const objects: ListedObject[] = [];
   let bytes = 0;
-  let looks = 0;
+  let scanned = 0;
   let last = after;
   const scopes = scope === null ? scopesWithin(limits) : [scope];
   for await (const instance of tables.instances(after ?? undefined, scopes)) {
-    if (objects.length >= limit || bytes > STATE_BYTES_MAX || looks++ >= LOOKS_MAX) {
+    if (objects.length >= limit || bytes > STATE_BYTES_MAX || scanned++ >= SCANNED_MAX) {
       return { objects, next: last };
     }
     last = instance;
@@ -73,22 +73,22 @@ export async function listObjects(
  * Queries a leader for the objects within a token's limits. This also works with a leader of an
  * earlier version.
  */
-export async function listWithin(
+export async function listObjectsWithinLimits(
   inspection: PartitionInspection,
-  asked: Parameters<PartitionInspection["inspect"]>[0],
+  call: Parameters<PartitionInspection["inspect"]>[0],
   limits: TokenRestrictions,
 ): Promise<Uint8Array | undefined> {
-  const question = { ...(asked.request as ObjectsQuestion), limits };
-  const answer = await inspection.inspect({ ...asked, request: question });
+  const query = { ...(call.request as ObjectsQuery), limits };
+  const answer = await inspection.inspect({ ...call, request: query });
   if (answer === undefined) return undefined;
-  const { objects, next } = decodeJson<ObjectsAnswer>(answer);
-  const { service } = question;
+  const { objects, next } = decodeJson<ObjectsResponse>(answer);
+  const { service } = query;
   // Filter again here, because leaders of earlier versions ignore the limits.
   const shown = objects.filter(({ key, scope }) =>
     isWithinRestrictions(limits, { service, key, scope: scope ?? undefined }),
   );
   const isNextOutside = next !== null && !isWithinRestrictions(limits, splitInstance(next));
-  return encodeJson({ objects: shown, next, isNextOutside } satisfies ObjectsAnswer);
+  return encodeJson({ objects: shown, next, isNextOutside } satisfies ObjectsResponse);
 }
 
 /**

@@ -11,8 +11,8 @@ import {
 } from "#core/model/index";
 import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
-import { type Attempt, type AttemptOf, linkTo } from "./invocation-link.ts";
-import { type Moment, missingCodeOf } from "./invocation-view.ts";
+import { type AttemptInfo, type AttemptOf, linkToInvocation } from "./invocation-link.ts";
+import { type InspectorContext, missingCodeOf } from "./invocation-view.ts";
 import { expiryOf } from "./object-expiry.ts";
 import { previewOf } from "./payload-preview.ts";
 
@@ -22,11 +22,11 @@ interface NamedObject {
   readonly scope: string | null;
 }
 
-export interface ObjectQuestion extends NamedObject {
+export interface ObjectQuery extends NamedObject {
   readonly previewBytes: number;
 }
 
-export interface StateValueQuestion extends NamedObject {
+export interface StateValueQuery extends NamedObject {
   readonly name: string;
 }
 
@@ -39,7 +39,7 @@ const LITTLE_BYTES = 120;
 
 function isMissing(
   status: InvocationStatus | undefined,
-  attempt: Attempt | undefined,
+  attempt: AttemptInfo | undefined,
   schema: SchemaSnapshot,
 ): boolean {
   return status !== undefined && missingCodeOf(status, attempt, schema)?.is_running === false;
@@ -48,8 +48,8 @@ function isMissing(
 /** Returns the view of an object. An object that was never used appears empty. */
 export async function viewObject(
   partition: InspectedPartition,
-  { service, key, scope, previewBytes }: ObjectQuestion,
-  { nowMs, schema, queues }: Moment,
+  { service, key, scope, previewBytes }: ObjectQuery,
+  { nowMs, schema, queues }: InspectorContext,
 ): Promise<ObjectView> {
   const attemptOf: AttemptOf = (id) => partition.attemptOf(id);
   const instance = instanceOf({ service, key, scope: scope ?? undefined });
@@ -66,7 +66,7 @@ export async function viewObject(
       state: valuesOf(values, previewBytes),
       state_bytes: [...values].reduce((sum, [name, value]) => sum + name.length + value.length, 0),
       has_more_state: values.size > VALUES_MAX,
-      holder: (owner && linkTo(state, owner, { attemptOf })) ?? null,
+      holder: (owner && linkToInvocation(state, owner, { attemptOf })) ?? null,
       has_lost_holder:
         owner !== undefined && isMissing(state.invocations.get(owner), attemptOf(owner), schema),
       waiting,
@@ -80,7 +80,7 @@ export async function viewObject(
 /** Returns one value of an object's state, or undefined if there is no value with this name. */
 export function readStateValue(
   partition: InspectedPartition,
-  { service, key, scope, name }: StateValueQuestion,
+  { service, key, scope, name }: StateValueQuery,
 ): Promise<Uint8Array | undefined> {
   const instance = instanceOf({ service, key, scope: scope ?? undefined });
   return partition.read((state) => state.objects.stateValue(instance, name));
@@ -111,7 +111,7 @@ function queueOf(
   for (const item of state.objects.inbox(instance, QUEUE_MAX).values()) {
     if (item.kind === "mutation") queue.push({ kind: "state-change" });
     else {
-      const link = linkTo(state, item.invocationId, { attemptOf });
+      const link = linkToInvocation(state, item.invocationId, { attemptOf });
       if (link !== undefined) queue.push({ kind: "invocation", ...link });
     }
   }

@@ -12,9 +12,9 @@ import { formatTime, type ScheduleStatus } from "#core/model/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 import type { ClientView } from "#security/permissions/view";
 import type { AdminServices } from "../admin-services.ts";
-import { findEntries } from "../routes/audit-search.ts";
-import type { ComingTimers, TimersQuestion } from "./coming-timers.ts";
-import { ask } from "./inspectors.ts";
+import { findAuditEntries } from "../routes/audit-search.ts";
+import type { TimersQuery, UpcomingTimerCounts } from "./coming-timers.ts";
+import { queryPartition } from "./inspectors.ts";
 import {
   changesOfDeployments,
   changesOfOperations,
@@ -22,10 +22,14 @@ import {
   changesOfRules,
   changesOfSchedules,
   changesOfSettings,
-  newsOfReleases,
+  releaseUpdatesOf,
   withAudit,
 } from "./recent-changes.ts";
-import { countCalls, findFailing, findNext } from "./schedule-outlook.ts";
+import {
+  countScheduledCalls,
+  findFailingSchedules,
+  findNextSchedules,
+} from "./schedule-outlook.ts";
 
 const MINUTE_MS = 60_000;
 const MINUTES = 30;
@@ -47,7 +51,7 @@ const KEPT_MS_MAX = 30_000;
 const FAILING_KEPT_MS = 4_000;
 const KEPT_MS_PER_SCHEDULE = 3;
 /** A partition without a leader must not hold up the rest. */
-const PATIENCE_MS = 2_000;
+const SOURCE_TIMEOUT_MS = 2_000;
 
 interface Gathered {
   readonly outlook: Outlook;
@@ -131,10 +135,10 @@ export class OutlookService {
     if (failing !== undefined && startMs < failing.untilMs) return failing.found;
     const last = failing?.found;
     const found = inTime(readSchedules(services)).then((all) => {
-      kept.untilMs += all === undefined ? 2 * PATIENCE_MS : all.length * KEPT_MS_PER_SCHEDULE;
+      kept.untilMs += all === undefined ? 2 * SOURCE_TIMEOUT_MS : all.length * KEPT_MS_PER_SCHEDULE;
       // If the read fails, keep the last result: a schedule must not seem recovered only because
       // the node is busy.
-      return all === undefined ? last : findFailing(all);
+      return all === undefined ? last : findFailingSchedules(all);
     });
     const kept = { found, untilMs: startMs + FAILING_KEPT_MS };
     shared.failing = kept;
@@ -153,7 +157,7 @@ export class OutlookService {
       ...partitionIds.map((partitionId) => inTime(readTimers(services, partitionId, span))),
     ]);
     const known = schedules ?? [];
-    const calls = countCalls(known, span);
+    const calls = countScheduledCalls(known, span);
     const steps = { from: formatTime(span.fromMs), step_ms: MINUTE_MS };
     const sleeps = calls.counts.map((_, minute) =>
       timers.reduce((sum, each) => sum + (each?.counts[minute] ?? 0), 0),
@@ -174,10 +178,10 @@ export class OutlookService {
       timers: { ...steps, counts: sleeps },
       scheduled_calls: { ...steps, counts: calls.counts },
       is_whole: hasAll && [calls, ...timers].every((each) => each?.isWhole === true),
-      next_schedules: findNext(known),
-      failing_schedules: findFailing(known),
+      next_schedules: findNextSchedules(known),
+      failing_schedules: findFailingSchedules(known),
       changes: latest([...changes, ...changesOfSchedules(known)], as_of),
-      releases: isLimited ? [] : newsOfReleases(registry.view().document, nowMs),
+      releases: isLimited ? [] : releaseUpdatesOf(registry.view().document, nowMs),
     };
     return { outlook, entries: audited?.entries ?? [] };
   }
@@ -189,7 +193,7 @@ export class OutlookService {
   async #readAudit({ auditStore }: AdminServices, sinceMs: number): Promise<Audited> {
     const known = this.#audited;
     const last = (await auditStore.segments()).at(-1)?.last ?? 0;
-    const { entries } = await findEntries(auditStore, {
+    const { entries } = await findAuditEntries(auditStore, {
       limit: AUDIT_ENTRIES,
       after: known.last,
       before: last + 1,
@@ -224,13 +228,13 @@ async function readSchedules({ schedules }: AdminServices): Promise<readonly Sch
 async function readTimers(
   { inspection }: AdminServices,
   partitionId: number,
-  span: TimersQuestion,
-): Promise<ComingTimers | undefined> {
-  const answer = await ask(inspection, "console.timers", { partitionId, ...span });
-  return answer && decodeJson<ComingTimers>(answer);
+  span: TimersQuery,
+): Promise<UpcomingTimerCounts | undefined> {
+  const answer = await queryPartition(inspection, "console.timers", { partitionId, ...span });
+  return answer && decodeJson<UpcomingTimerCounts>(answer);
 }
 
 /** Resolves with `undefined` if the promise rejects or takes too long. */
 function inTime<T>(promise: Promise<T>): Promise<T | undefined> {
-  return withTimeout(systemScheduler, PATIENCE_MS, promise).catch(() => undefined);
+  return withTimeout(systemScheduler, SOURCE_TIMEOUT_MS, promise).catch(() => undefined);
 }

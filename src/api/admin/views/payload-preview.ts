@@ -1,5 +1,5 @@
 /** The first bytes of a payload, for display. */
-export interface Preview {
+export interface PayloadPreview {
   /** The text, or hexadecimal digits if the bytes are not valid UTF-8. */
   readonly text: string;
   readonly isText: boolean;
@@ -9,7 +9,7 @@ export interface Preview {
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** @param bytesMax bytes of the value that are shown */
-export function previewOf(value: Uint8Array, bytesMax: number): Preview {
+export function previewOf(value: Uint8Array, bytesMax: number): PayloadPreview {
   const isWhole = value.length <= bytesMax;
   const shown = isWhole ? value : value.subarray(0, endOfText(value, bytesMax));
   try {

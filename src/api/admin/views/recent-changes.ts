@@ -14,9 +14,9 @@ import { lastChangeOf, type ReleaseChange } from "#runtime/schema/release";
 import { currentReleaseOf } from "#runtime/schema/release-changes";
 
 const NAMES_MAX = 3;
-const NEWS_MAX = 5;
+const RELEASE_UPDATES_MAX = 5;
 /** The console's start page shows a rollback for this long, unless its deployment is removed. */
-const NEWS_MS = 24 * 3_600_000;
+const ROLLBACK_SHOWN_MS = 24 * 3_600_000;
 /** An audit entry within this time of a change of the same kind is taken to record that change. */
 const SAME_MS = 5_000;
 /**
@@ -92,24 +92,24 @@ function describeStep({ state, percent, by }: ReleaseChange): string {
  * Lists running releases and recent rollbacks. A rollback is dropped once a later deployment has
  * one of its services.
  */
-export function newsOfReleases(document: Document, nowMs: number): readonly ReleaseUpdate[] {
+export function releaseUpdatesOf(document: Document, nowMs: number): readonly ReleaseUpdate[] {
   const { deployments, releases = [] } = document;
-  const news = releases.toReversed().flatMap((release): readonly ReleaseUpdate[] => {
+  const updates = releases.toReversed().flatMap((release): readonly ReleaseUpdate[] => {
     const { deploymentId: deployment_id, services } = release;
     const { state, percent, atMs, reason } = lastChangeOf(release);
-    const isNews = () =>
-      nowMs - atMs < NEWS_MS &&
+    const isRecent = () =>
+      nowMs - atMs < ROLLBACK_SHOWN_MS &&
       deployments.some(({ id }) => id === deployment_id) &&
       !deployments.some(
         (each) =>
           each.createdAtMs > atMs && each.services.some(({ name }) => services.includes(name)),
       );
-    if (state !== "running" && !(state === "rolled-back" && isNews())) return [];
+    if (state !== "running" && !(state === "rolled-back" && isRecent())) return [];
     const subject = listed(services);
     return [{ deployment_id, subject, state, percent, at: formatTime(atMs), reason }];
   });
   const rankOf = ({ state }: ReleaseUpdate) => Number(state === "running");
-  return news.sort((left, right) => rankOf(left) - rankOf(right)).slice(0, NEWS_MAX);
+  return updates.sort((left, right) => rankOf(left) - rankOf(right)).slice(0, RELEASE_UPDATES_MAX);
 }
 
 /**

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import type { FailingSchedule, NextSchedule } from "#core/api-types/overview";
 import { formatTime, type ScheduleStatus, scheduleProblemOf } from "#core/model/index";
 import { nextDueOf } from "#core/schedules/index";
-import type { TimersQuestion } from "./coming-timers.ts";
+import type { TimersQuery } from "./coming-timers.ts";
 
 const MINUTE_MS = 60_000;
 const NEXT_MAX = 5;
@@ -17,9 +17,9 @@ const CRON_COST = 50;
 const FINGERPRINT_CHARACTERS = 12;
 
 /** Counts the scheduled calls in each of the coming minutes. */
-export function countCalls(
+export function countScheduledCalls(
   schedules: readonly ScheduleStatus[],
-  { fromMs, minutes }: TimersQuestion,
+  { fromMs, minutes }: TimersQuery,
 ): { readonly counts: readonly number[]; readonly isWhole: boolean } {
   const counts = new Array<number>(minutes).fill(0);
   let budget = BUDGET;
@@ -36,7 +36,7 @@ export function countCalls(
   return { counts, isWhole: budget > 0 };
 }
 
-export function findNext(schedules: readonly ScheduleStatus[]): readonly NextSchedule[] {
+export function findNextSchedules(schedules: readonly ScheduleStatus[]): readonly NextSchedule[] {
   return schedules
     .flatMap(({ definition: { name }, next, pause }) =>
       next === undefined || pause !== undefined ? [] : [{ name, dueMs: next.dueMs }],
@@ -50,7 +50,9 @@ export function findNext(schedules: readonly ScheduleStatus[]): readonly NextSch
  * Lists the failing schedules. Schedules that an operator paused or that have finished need no
  * attention, and are left out.
  */
-export function findFailing(schedules: readonly ScheduleStatus[]): readonly FailingSchedule[] {
+export function findFailingSchedules(
+  schedules: readonly ScheduleStatus[],
+): readonly FailingSchedule[] {
   const goesOn = ({ pause, next }: ScheduleStatus) => pause === undefined && next !== undefined;
   return schedules
     .filter(

@@ -38,10 +38,10 @@ export function quoted(text: string): SentencePart {
   return { text: isCut ? `${line.slice(0, QUOTED_LENGTH_MAX)}…` : line, is: "quoted" };
 }
 
-export function until(atMs: number, nowMs: number): SentencePart {
+export function timeUntil(atMs: number, nowMs: number): SentencePart {
   return { text: formatElapsed(atMs - nowMs), is: "until", at: formatTime(atMs) };
 }
 
-export function since(atMs: number, nowMs: number): SentencePart {
+export function timeSince(atMs: number, nowMs: number): SentencePart {
   return { text: formatElapsed(nowMs - atMs), is: "since", at: formatTime(atMs) };
 }

@@ -12,11 +12,11 @@ import {
   instanceOf,
 } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
-import { type Moment, startedAtOf } from "./invocation-view.ts";
+import { type InspectorContext, startedAtOf } from "./invocation-view.ts";
 import { ownSteps } from "./journal-view.ts";
 import { previewOf } from "./payload-preview.ts";
 
-export interface HistoryQuestion {
+export interface StateHistoryQuery {
   readonly id: InvocationId;
   /** Other invocations of the same key, both earlier and later. */
   readonly others: readonly InvocationId[];
@@ -29,7 +29,7 @@ export interface HistoryQuestion {
  * One read or write of a state value, as a journal records it. An undefined name means that all
  * state was cleared.
  */
-export interface Sighting {
+export interface StateAccess {
   readonly invocation: string;
   readonly index: number;
   readonly atMs: number;
@@ -42,11 +42,11 @@ export interface Sighting {
  * The reads and writes of an object's state before, during and after an invocation, each list in
  * order.
  */
-export interface Sightings {
-  readonly earlier: readonly Sighting[];
+export interface StateAccesses {
+  readonly earlier: readonly StateAccess[];
   /** Accesses by the invocation itself, and by other invocations while it ran. */
-  readonly during: readonly Sighting[];
-  readonly later: readonly Sighting[];
+  readonly during: readonly StateAccess[];
+  readonly later: readonly StateAccess[];
   /** The current state. Undefined if writes of later invocations may be missing. */
   readonly now: ReadonlyMap<string, Uint8Array> | undefined;
 }
@@ -74,10 +74,10 @@ const NEVER = Number.MAX_SAFE_INTEGER;
  */
 export async function viewStateHistory(
   partition: InspectedPartition,
-  question: HistoryQuestion,
-  { nowMs }: Moment,
+  query: StateHistoryQuery,
+  { nowMs }: InspectorContext,
 ): Promise<StateHistory | undefined> {
-  const { id, previewBytes } = question;
+  const { id, previewBytes } = query;
   const own = await partition.read((state) => {
     const status = state.invocations.get(id);
     if (status === undefined) return undefined;
@@ -87,17 +87,17 @@ export async function viewStateHistory(
   if (own === undefined) return undefined;
   const { status, values, steps } = own;
   const [startMs, endMs] = [startedAtOf(status) ?? NEVER, endOf(status) ?? NEVER];
-  const { before, after, isWhole } = await readOthers(partition, question, { startMs, endMs });
+  const { before, after, isWhole } = await readOthers(partition, query, { startMs, endMs });
   // The key can pass to the next holder within one millisecond, and other invocations write while a
   // shared handler runs.
-  const isEarlier = ({ atMs }: Sighting) => atMs <= startMs;
-  const isDuring = ({ atMs }: Sighting) => isShared(status) && atMs <= endMs;
+  const isEarlier = ({ atMs }: StateAccess) => atMs <= startMs;
+  const isDuring = ({ atMs }: StateAccess) => isShared(status) && atMs <= endMs;
   const earlier = before.filter(isEarlier);
   const since = [...before.filter((each) => !isEarlier(each)), ...after];
   const later = since.filter((each) => !isDuring(each));
-  const seen = [...sightingsIn(id, steps ?? []), ...since.filter(isDuring)].sort(byTime);
-  const isKnown = question.hasAllLater && isWhole && steps !== undefined;
-  const sightings = { earlier, during: seen, later, now: isKnown ? values : undefined };
+  const seen = [...accessesIn(id, steps ?? []), ...since.filter(isDuring)].sort(byTime);
+  const isKnown = query.hasAllLater && isWhole && steps !== undefined;
+  const accesses = { earlier, during: seen, later, now: isKnown ? values : undefined };
   const names = new Set(
     [...seen, ...earlier.toReversed(), ...later].flatMap(({ name }) => name ?? []),
   );
@@ -112,7 +112,7 @@ export async function viewStateHistory(
   });
   return {
     as_of: formatTime(nowMs),
-    before: valuesBefore(id, shown, sightings, showing(previewBytes)),
+    before: valuesBefore(id, shown, accesses, showing(previewBytes)),
     changes: changes.reverse(),
     is_cut: all.length > shown.length || writes.length > changes.length,
   };
@@ -132,12 +132,12 @@ interface Holder {
  */
 async function readOthers(
   partition: InspectedPartition,
-  { id, others: ids }: HistoryQuestion,
+  { id, others: ids }: StateHistoryQuery,
   own: Omit<Holder, "id">,
 ) {
   const holders = await findHolders(partition, new Set(ids.filter((other) => other !== id)));
   const read = async (nearestFirst: readonly Holder[]) => {
-    const seen: Sighting[][] = [];
+    const seen: StateAccess[][] = [];
     let [stepCount, byteCount] = [0, 0];
     for (const holder of nearestFirst) {
       if (stepCount >= STEPS_MAX || byteCount >= READ_BYTES_MAX) return { seen, gap: holder };
@@ -145,7 +145,7 @@ async function readOthers(
       if (steps === undefined) return { seen, gap: holder };
       stepCount += steps.length;
       for (const step of steps) byteCount += bytesOf(step);
-      seen.push(sightingsIn(holder.id, steps));
+      seen.push(accessesIn(holder.id, steps));
     }
     return { seen, gap: undefined };
   };
@@ -177,7 +177,10 @@ function bytesOf({ name, input, result }: Step): number {
  * Returns the first writes, plus the last write of each name. Without the last writes, the state
  * would seem to end with a value that was overwritten.
  */
-function shownWrites(writes: readonly Sighting[], names: readonly string[]): readonly Sighting[] {
+function shownWrites(
+  writes: readonly StateAccess[],
+  names: readonly string[],
+): readonly StateAccess[] {
   const lastOf = firstOf(writes.toReversed());
   const last = new Set(names.map(lastOf));
   const isFirst = counting(CHANGES_MAX);
@@ -196,7 +199,7 @@ function counting(countMax: number): (name: string) => boolean {
   };
 }
 
-function byTime(left: Sighting, right: Sighting): number {
+function byTime(left: StateAccess, right: StateAccess): number {
   return left.atMs - right.atMs;
 }
 
@@ -208,7 +211,7 @@ function endOf(status: InvocationStatus): number | undefined {
   return status.kind === "completed" ? status.completedAtMs : undefined;
 }
 
-function sightingsIn(invocation: string, steps: readonly Step[]): Sighting[] {
+function accessesIn(invocation: string, steps: readonly Step[]): StateAccess[] {
   return steps.flatMap(({ index, kind, name, startMs: atMs, input, result }) => {
     const { state } = traitsOfStepKind(kind);
     if (state === undefined) return [];
@@ -238,13 +241,13 @@ function showing(previewBytes: number): Show {
 export function valuesBefore(
   id: string,
   names: readonly string[],
-  { earlier, during, later, now }: Sightings,
+  { earlier, during, later, now }: StateAccesses,
   show: Show,
 ): readonly PastValue[] {
   const [lastBefore, firstAfter] = [firstOf(earlier.toReversed()), firstOf([...during, ...later])];
   return names.map((name) => {
     const [before, after] = [lastBefore(name), firstAfter(name)];
-    const from = (source: PastValue["source"], { invocation, value }: Sighting): PastValue => {
+    const from = (source: PastValue["source"], { invocation, value }: StateAccess): PastValue => {
       return { name, source, invocation, value: show(value) };
     };
     if (after?.isWrite === false && after.invocation === id) return from("read", after);
@@ -259,9 +262,9 @@ export function valuesBefore(
 /**
  * Returns a lookup for the first access that affects a name. Clearing all state affects every name.
  */
-function firstOf(sightings: readonly Sighting[]): (name: string) => Sighting | undefined {
-  const first = new Map<string | undefined, Sighting>();
-  for (const each of sightings) {
+function firstOf(accesses: readonly StateAccess[]): (name: string) => StateAccess | undefined {
+  const first = new Map<string | undefined, StateAccess>();
+  for (const each of accesses) {
     if (!first.has(each.name)) first.set(each.name, each);
     if (each.name === undefined) break;
   }

@@ -10,7 +10,7 @@ const MESSAGE_LENGTH_MAX = 2_000;
 const NOTHING = { text: null, bytes: 0 };
 
 /** @param previewBytes bytes of each payload that are shown */
-export function columnsOf(
+export function stepColumnsOf(
   steps: readonly Step[],
   { epochMs, previewBytes }: { readonly epochMs: number; readonly previewBytes: number },
 ): StepColumns {
@@ -52,10 +52,10 @@ function cellOf(
 
 function rowsWith<T extends object>(
   steps: readonly Step[],
-  factsOf: (step: Step) => T | undefined,
+  fieldsOf: (step: Step) => T | undefined,
 ): readonly ({ readonly row: number } & T)[] {
   return steps.flatMap((step, row) => {
-    const facts = factsOf(step);
-    return facts === undefined ? [] : [{ row, ...facts }];
+    const fields = fieldsOf(step);
+    return fields === undefined ? [] : [{ row, ...fields }];
   });
 }

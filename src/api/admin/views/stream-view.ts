@@ -17,7 +17,7 @@ import type { InspectedPartition } from "#runtime/partition/index";
 import type { TokenRestrictions } from "#security/permissions/limits";
 import { seesStream } from "#security/permissions/stream-limits";
 
-export interface StreamsQuestion {
+export interface StreamsQuery {
   /** Prefix of the name. */
   readonly prefix: string;
   /** If undefined, streams of all scopes and streams without a scope are listed. */
@@ -28,7 +28,7 @@ export interface StreamsQuestion {
   readonly limits: TokenRestrictions | undefined;
 }
 
-export interface StreamsAnswer {
+export interface StreamsResponse {
   readonly streams: readonly ListedStream[];
   /** The last stream that was scanned. Left out at the end of the partition. */
   readonly next?: InvocationId | undefined;
@@ -42,23 +42,23 @@ interface Now {
  * Maximum work for one response. Each stream counts as one unit, plus more if its head has long
  * lists.
  */
-const LOOKS_MAX = 5_000;
-const ITEMS_PER_LOOK = 10;
+const WORK_UNITS_MAX = 5_000;
+const ITEMS_PER_WORK_UNIT = 10;
 const WAITING_SHOWN = 20;
 
 export async function listStreams(
   partition: Pick<InspectedPartition, "tables">,
-  { prefix, scope, after, limit, limits }: StreamsQuestion,
+  { prefix, scope, after, limit, limits }: StreamsQuery,
   { nowMs }: Now,
-): Promise<StreamsAnswer> {
+): Promise<StreamsResponse> {
   const tables = await partition.tables();
   const streams: ListedStream[] = [];
-  let [looks, next] = [0, after];
+  let [workUnits, next] = [0, after];
   for await (const [id, head] of tables.streams({ scope, after })) {
-    if (streams.length >= limit || looks >= LOOKS_MAX) return { streams, next };
+    if (streams.length >= limit || workUnits >= WORK_UNITS_MAX) return { streams, next };
     next = id;
     const items = head.producers.length + head.discarded.length + head.waiting.length;
-    looks += 1 + items / ITEMS_PER_LOOK;
+    workUnits += 1 + items / ITEMS_PER_WORK_UNIT;
     const isWanted = head.name.startsWith(prefix) && (scope ?? head.scope) === head.scope;
     if (isWanted && !isExpired(head, nowMs) && seesStream(limits, head)) {
       streams.push(listedStream(head));
@@ -109,7 +109,7 @@ export async function viewStream(
   };
 }
 
-export interface LastAppendsQuestion {
+export interface LastAppendsQuery {
   readonly id: InvocationId;
   readonly count: number;
 }
@@ -120,7 +120,7 @@ export interface LastAppendsQuestion {
  */
 export async function findLastAppends(
   partition: InspectedPartition,
-  { id, count }: LastAppendsQuestion,
+  { id, count }: LastAppendsQuery,
 ): Promise<StreamOffset | undefined> {
   const head = await partition.read((state) => state.streams.head(id));
   if (head === undefined || head.end.position - count <= head.start.position) return undefined;

@@ -12,9 +12,9 @@ import {
 import { type InvocationId, type InvocationStatus, parseAwakeableId } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { entriesOfRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
-import { inTurns } from "./in-turns.ts";
-import { type Moment, startedAtOf } from "./invocation-view.ts";
-import { failedAttempts, isForgotten } from "./journal-view.ts";
+import { inChunks } from "./in-turns.ts";
+import { type InspectorContext, startedAtOf } from "./invocation-view.ts";
+import { failedAttempts, hasNoJournal } from "./journal-view.ts";
 
 /** Steps of one invocation that have the same kind and a similar name. */
 export interface StepGroup {
@@ -29,11 +29,11 @@ export interface StepGroup {
    * The group's longest step, preferring steps on the critical path. Null for time outside of
    * steps.
    */
-  readonly longest: Timed | null;
+  readonly longest: TimedStep | null;
 }
 
 /** The time span of a step, or of the wait that a signal ended. */
-export interface Timed extends TimeSpan {
+export interface TimedStep extends TimeSpan {
   readonly index: number;
   readonly kind: TimeCategory;
   readonly name: string;
@@ -54,7 +54,7 @@ export interface TimeSpent {
   readonly groups: readonly StepGroup[];
 }
 
-export interface TimesQuestion {
+export interface TimeSpentQuery {
   readonly ids: readonly InvocationId[];
   /** Once this many bytes of journals have been read, the remaining invocations are left out. */
   readonly bytesMax?: number;
@@ -78,8 +78,8 @@ const TIMED_KINDS: ReadonlySet<string> = new Set([
  */
 export async function readTimeSpent(
   partition: InspectedPartition,
-  { ids, bytesMax = Number.POSITIVE_INFINITY }: TimesQuestion,
-  { nowMs }: Moment,
+  { ids, bytesMax = Number.POSITIVE_INFINITY }: TimeSpentQuery,
+  { nowMs }: InspectorContext,
 ): Promise<readonly TimeSpent[]> {
   const found: TimeSpent[] = [];
   const statuses = await partition.read((state) => ids.map((id) => state.invocations.get(id)));
@@ -87,7 +87,7 @@ export async function readTimeSpent(
   for (const [at, id] of ids.entries()) {
     if (bytesOf(found) >= bytesMax) break;
     const status = statuses[at];
-    if (status === undefined || isForgotten(status) || startedAtOf(status) === undefined) continue;
+    if (status === undefined || hasNoJournal(status) || startedAtOf(status) === undefined) continue;
     const { reader, ...read } = await readTimedSteps(tables.journalRuns(id), id, status);
     const attempts = await failedAttempts(partition, id, { status, reader });
     const failedAt = attempts.map(({ step_index }) => step_index);
@@ -115,7 +115,7 @@ async function readTimedSteps(
     if (isNew && TIMED_KINDS.has(step.kind)) steps.push(step);
   };
   for await (const page of pages) {
-    for await (const runs of inTurns(page, ({ count }) => count)) {
+    for await (const runs of inChunks(page, ({ count }) => count)) {
       for (const entry of runs.flatMap(entriesOfRun)) add(reader.add(entry));
     }
   }
@@ -172,7 +172,7 @@ function outside(kind: TimeCategory, totalMs: number, failedTries: number): read
 async function timedSteps(steps: readonly Step[], startMs: number, nowMs?: number) {
   // If several steps are open, only the last counts. The earlier steps are mostly timeouts.
   const open = steps.findLast(({ kind, endMs }) => endMs === undefined && isAtWork(kind));
-  const timedOf = (step: Step): Timed | [] => {
+  const timedOf = (step: Step): TimedStep | [] => {
     const { index, kind, called, previousMs } = step;
     const endMs = step === open ? nowMs : step.endMs;
     if (endMs === undefined || !TIMED_KINDS.has(kind)) return [];
@@ -184,8 +184,8 @@ async function timedSteps(steps: readonly Step[], startMs: number, nowMs?: numbe
       calledId: kind === "call" ? (called?.id ?? null) : null,
     };
   };
-  const timed: Timed[] = [];
-  for await (const some of inTurns(steps)) timed.push(...some.flatMap(timedOf));
+  const timed: TimedStep[] = [];
+  for await (const some of inChunks(steps)) timed.push(...some.flatMap(timedOf));
   return timed;
 }
 
@@ -203,17 +203,17 @@ function nameOf({ kind, name, called }: Step): string {
   return name.slice(0, NAME_CHARACTERS_MAX).toWellFormed();
 }
 
-async function groupSteps(timed: readonly Timed[], failuresAt: (index: number) => number) {
+async function groupSteps(timed: readonly TimedStep[], failuresAt: (index: number) => number) {
   const path = new Set(criticalPath(timed));
   const lengthOf = ({ startMs, endMs }: TimeSpan) => Math.max(0, endMs - startMs);
-  const sum = (steps: readonly Timed[]) => steps.reduce((ms, step) => ms + lengthOf(step), 0);
-  const alike = new Map<string, Timed[]>();
-  for await (const some of inTurns(timed)) {
+  const sum = (steps: readonly TimedStep[]) => steps.reduce((ms, step) => ms + lengthOf(step), 0);
+  const alike = new Map<string, TimedStep[]>();
+  for await (const some of inChunks(timed)) {
     for (const [name, steps] of Map.groupBy(some, stepGroupKeyOf)) {
       if (alike.get(name)?.push(...steps) === undefined) alike.set(name, steps);
     }
   }
-  const describe = (steps: readonly Timed[]): StepGroup => {
+  const describe = (steps: readonly TimedStep[]): StepGroup => {
     const onPath = steps.filter((step) => path.has(step));
     const longest = (onPath.length > 0 ? onPath : steps).reduce((most, step) =>
       lengthOf(step) > lengthOf(most) ? step : most,
@@ -226,7 +226,7 @@ async function groupSteps(timed: readonly Timed[], failuresAt: (index: number) =
     };
   };
   const groups: StepGroup[] = [];
-  for await (const some of inTurns([...alike.values()], ({ length }) => length)) {
+  for await (const some of inChunks([...alike.values()], ({ length }) => length)) {
     groups.push(...some.map(describe));
   }
   return groups;

@@ -8,9 +8,9 @@ import { stepGroupKeyOf } from "#core/journal/index";
 import { formatTime, type InvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
 import { describeTiming } from "./describe-timing.ts";
-import { ask } from "./inspectors.ts";
+import { queryPartition } from "./inspectors.ts";
 import type { StepGroup, TimeSpent } from "./time-spent.ts";
-import { sampleOf, usualStepsIn } from "./usual-steps.ts";
+import { sampleHandlerRuns, usualStepsIn } from "./usual-steps.ts";
 
 /** Maximum callees that are read. The longest calls are read first. */
 const CALLED_MAX = 32;
@@ -37,7 +37,7 @@ export async function viewTiming(id: InvocationId, services: AdminServices): Pro
 
 async function readOne(id: InvocationId, { inspection }: AdminServices) {
   const partitionId = inspection.partitionOf(id);
-  const answer = await ask(inspection, "console.times", { partitionId, id });
+  const answer = await queryPartition(inspection, "console.times", { partitionId, id });
   return answer && decodeJson<readonly TimeSpent[]>(answer)[0];
 }
 
@@ -63,7 +63,7 @@ async function readCalled(root: TimeSpent, services: AdminServices): Promise<Cal
  * is about the invocation itself.
  */
 async function usualFor(run: TimeSpent, services: AdminServices): Promise<HandlerSteps | null> {
-  const sample = await sampleOf(run, services).catch(() => []);
+  const sample = await sampleHandlerRuns(run, services).catch(() => []);
   const others = sample.filter(({ id }) => id !== run.id);
   return others.length < USUAL_RUNS_MIN ? null : usualStepsIn(others);
 }

@@ -4,8 +4,8 @@ import type { HandlerSteps, UsualStep } from "#core/api-types/views";
 import { stepGroupKeyOf, stepNamePatternOf } from "#core/journal/index";
 import type { InvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
-import { findRuns } from "./find-runs.ts";
-import { ask } from "./inspectors.ts";
+import { searchInvocations } from "./find-runs.ts";
+import { queryPartition } from "./inspectors.ts";
 import { bytesOf, type TimeSpent } from "./time-spent.ts";
 
 export interface NamedHandler {
@@ -39,7 +39,10 @@ const newSamples = () => new Map<string, Kept>();
  * Returns a sample of a handler's successful invocations. It is empty while the index of
  * invocations is being built.
  */
-export function sampleOf(of: NamedHandler, services: AdminServices): Promise<readonly TimeSpent[]> {
+export function sampleHandlerRuns(
+  of: NamedHandler,
+  services: AdminServices,
+): Promise<readonly TimeSpent[]> {
   // Clients with limits get a separate `inspection` for each request, so they share no cached
   // sample.
   const kept = services.caches.of(services.inspection, newSamples);
@@ -58,7 +61,7 @@ async function readSample(
   { service, handler }: NamedHandler,
   services: AdminServices,
 ): Promise<readonly TimeSpent[]> {
-  const { invocations } = await findRuns(services, {
+  const { invocations } = await searchInvocations(services, {
     names: { service, handler },
     others: [{ field: "state", values: ["succeeded"] }],
     sort: "newest",
@@ -66,9 +69,9 @@ async function readSample(
   });
   let steps = 0;
   const ids = invocations.flatMap(({ id, step_count: count }) => {
-    const hasRoom = steps < SAMPLE_STEPS_MAX;
+    const fits = steps < SAMPLE_STEPS_MAX;
     steps += count;
-    return hasRoom ? [id as InvocationId] : [];
+    return fits ? [id as InvocationId] : [];
   });
   const { inspection } = services;
   const sample: TimeSpent[] = [];
@@ -77,8 +80,8 @@ async function readSample(
     const bytesMax = SAMPLE_BYTES_MAX - bytesOf(sample);
     if (bytesMax <= 0) break;
     try {
-      const question = { partitionId, ids: own, bytesMax };
-      const answer = await ask(inspection, "console.sampled-times", question);
+      const query = { partitionId, ids: own, bytesMax };
+      const answer = await queryPartition(inspection, "console.sampled-times", query);
       if (answer !== undefined) sample.push(...decodeJson<readonly TimeSpent[]>(answer));
     } catch (error) {
       failure = error;

@@ -8,7 +8,7 @@ const PACE_MS = 250;
  * Waits so that a stream sends at most four events a second. Returns early if the client
  * disconnects.
  */
-export async function keepPace(client: AbortSignal): Promise<void> {
+export async function throttleEvents(client: AbortSignal): Promise<void> {
   await sleep(systemScheduler, PACE_MS, client);
 }
 
@@ -16,11 +16,11 @@ export async function keepPace(client: AbortSignal): Promise<void> {
  * Resolves with the update, or with undefined if the timeout passes or the client disconnects
  * first.
  */
-export async function waitForNews<T>(
-  news: Promise<T>,
+export async function waitForUpdate<T>(
+  update: Promise<T>,
   timeMs: number,
   client: AbortSignal,
 ): Promise<{ readonly value: T } | undefined> {
-  const wrapped = news.then((value) => ({ value }));
+  const wrapped = update.then((value) => ({ value }));
   return await withTimeout(systemScheduler, timeMs, wrapped, client);
 }

@@ -1,10 +1,10 @@
 /** Streams the ids of invocations that change, so that lists know when to refresh. */
 import type { ChangeReader, ClusterChanges } from "#runtime/partition/index";
-import { eventOf, SIGN_OF_LIFE } from "./event-stream.ts";
-import { keepPace, waitForNews } from "./wait-for-news.ts";
+import { encodeServerSentEvent, KEEP_ALIVE_COMMENT } from "./event-stream.ts";
+import { throttleEvents, waitForUpdate } from "./wait-for-news.ts";
 
 const IDS_MAX = 200;
-const SIGN_OF_LIFE_MS = 15_000;
+const KEEP_ALIVE_MS = 15_000;
 const EVENT_ID = "changed";
 
 export interface WatchOptions {
@@ -21,7 +21,8 @@ export async function* watchInvocations(
   const { client } = options;
   client.addEventListener("abort", () => reader.close());
   try {
-    if (options.isResumed) yield eventOf("changed", { ids: [], more: true }, EVENT_ID);
+    if (options.isResumed)
+      yield encodeServerSentEvent("changed", { ids: [], more: true }, EVENT_ID);
     yield* read(reader, client);
   } finally {
     reader.close();
@@ -31,16 +32,16 @@ export async function* watchInvocations(
 async function* read(reader: ChangeReader, client: AbortSignal): AsyncGenerator<Uint8Array> {
   let next = reader.next();
   while (!client.aborted) {
-    const news = await waitForNews(next, SIGN_OF_LIFE_MS, client);
-    if (news === undefined) {
-      yield SIGN_OF_LIFE;
+    const update = await waitForUpdate(next, KEEP_ALIVE_MS, client);
+    if (update === undefined) {
+      yield KEEP_ALIVE_COMMENT;
       continue;
     }
-    if (news.value === undefined) return;
-    const { ids, isPartial } = news.value;
+    if (update.value === undefined) return;
+    const { ids, isPartial } = update.value;
     const more = isPartial || ids.length > IDS_MAX;
-    yield eventOf("changed", { ids: ids.slice(0, IDS_MAX), more }, EVENT_ID);
-    await keepPace(client);
+    yield encodeServerSentEvent("changed", { ids: ids.slice(0, IDS_MAX), more }, EVENT_ID);
+    await throttleEvents(client);
     next = reader.next();
   }
 }

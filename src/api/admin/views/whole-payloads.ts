@@ -4,20 +4,20 @@ import type { PayloadPage } from "#core/api-types/views";
 import { decodeInput, type InvocationId, invocationIdToBytes } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 
-export interface PayloadsQuestion {
+export interface PayloadsQuery {
   readonly ids: readonly InvocationId[];
   /** No further invocation is read once the payloads have so many bytes. */
   readonly bytesMax: number;
 }
 
-export interface PayloadsAnswer extends PayloadPage {
+export interface PayloadsResponse extends PayloadPage {
   readonly bytes: number;
 }
 
 export async function readWholePayloads(
   partition: InspectedPartition,
-  { ids, bytesMax }: PayloadsQuestion,
-): Promise<PayloadsAnswer> {
+  { ids, bytesMax }: PayloadsQuery,
+): Promise<PayloadsResponse> {
   const tables = await partition.tables();
   const payloads: Record<string, PayloadPage["payloads"][string]> = {};
   let bytes = 0;

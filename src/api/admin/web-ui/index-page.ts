@@ -13,7 +13,7 @@ cy="13.8" r="1"/></g></svg>`.replaceAll("\n", " "),
  * Preloads the start page's first request while the scripts load. The URL must match that request
  * exactly.
  */
-const FIRST_QUESTION =
+const FIRST_REQUEST_PRELOAD =
   '<link rel="preload" href="../stet/summary?wait=300ms" as="fetch" crossorigin>';
 
 /**
@@ -45,7 +45,7 @@ export function indexPage(names: readonly string[], path: string): string {
 <meta name="color-scheme" content="light dark">
 <title>stet</title>
 <link rel="icon" href="${ICON}">
-${path === "" ? FIRST_QUESTION : ""}
+${path === "" ? FIRST_REQUEST_PRELOAD : ""}
 ${linksTo(".woff2", (to) => `<link rel="preload" href="${to}" as="font" crossorigin>`)}
 ${linksTo(".css", (to) => `<link rel="stylesheet" href="${to}">`)}
 ${linksTo(".js", (to) => `<script type="module" src="${to}"></script>`)}

@@ -8,8 +8,8 @@ import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import type { RouteResponse } from "../http/environment.ts";
-import { type IngressRequest, READ_BYTES_MAX, withBody } from "../http/ingress-request.ts";
-import { findAgain } from "../latest-registry.ts";
+import { type IngressRequest, READ_REQUEST_BYTES_MAX, withBody } from "../http/ingress-request.ts";
+import { retryWithLatestRegistry } from "../latest-registry.ts";
 import {
   BUILT_IN_SERVICES,
   type BuiltInMethod,
@@ -19,12 +19,12 @@ import {
 import { callContract, findContractCall } from "./call-contract.ts";
 import { callMethod } from "./call-method.ts";
 import { dialInHeaders } from "./dial-in.ts";
-import { type GrpcFormat, grpcResponse, type UnaryAnswer } from "./grpc-format.ts";
+import { type GrpcFormat, grpcResponse, type UnaryResponse } from "./grpc-format.ts";
 import { refusalTrailers } from "./grpc-status.ts";
 import { HEALTH_SERVICE } from "./health.ts";
-import { type BodyFacts, readMessage } from "./message-frame.ts";
+import { type MessageReadOptions, readMessage } from "./message-frame.ts";
 import { type OnTooLarge, readMessages, streamAnswers } from "./message-stream.ts";
-import type { Method } from "./method.ts";
+import type { UnaryMethodHandler } from "./method.ts";
 import { findMethod } from "./method-names.ts";
 import { RESTATE_INGEST_PATH } from "./restate-ingest.ts";
 
@@ -59,9 +59,11 @@ export async function answerGrpc(
 function withLatestRegistry<T>(call: GrpcCall, find: () => T | Promise<T>): T | Promise<T> {
   try {
     const found = find();
-    return found instanceof Promise ? found.catch((error) => findAgain(error, call, find)) : found;
+    return found instanceof Promise
+      ? found.catch((error) => retryWithLatestRegistry(error, call, find))
+      : found;
   } catch (error) {
-    return findAgain(error, call, find);
+    return retryWithLatestRegistry(error, call, find);
   }
 }
 
@@ -75,11 +77,11 @@ async function loadFor({ segments }: IngressRequest): Promise<void> {
  * refused stream may never end, and load balancers call a nonexistent method without sending a
  * message.
  */
-type UnaryMethod = (received: Uint8Array) => UnaryAnswer | Promise<UnaryAnswer>;
+type UnaryMethod = (received: Uint8Array) => UnaryResponse | Promise<UnaryResponse>;
 
 function findUnary(
   call: GrpcCall,
-  builtIn: Extract<BuiltInMethod, { readonly answer: Method }> | undefined,
+  builtIn: Extract<BuiltInMethod, { readonly answer: UnaryMethodHandler }> | undefined,
 ): UnaryMethod {
   const { request, environment } = call;
   if (builtIn !== undefined) {
@@ -101,18 +103,18 @@ function findOfContract(call: GrpcCall, contract: Contract): UnaryMethod {
 }
 
 function unpack(call: GrpcCall, body: Uint8Array): Uint8Array | Promise<Uint8Array> {
-  return readMessage(bytesOf(call.format, body), bodyFactsOf(call));
+  return readMessage(bytesOf(call.format, body), bodyOptionsOf(call));
 }
 
 function bytesOf({ isText }: GrpcFormat, body: Uint8Array): Uint8Array {
   return isText ? Buffer.from(Buffer.from(body).toString("latin1"), "base64") : body;
 }
 
-function bodyFactsOf({ request, environment }: GrpcCall): BodyFacts {
+function bodyOptionsOf({ request, environment }: GrpcCall): MessageReadOptions {
   const encoding = findHeader(request.exchange.headers, "grpc-encoding");
   const { requestBytesMax: most } = environment;
   const isRead = request.operation?.access === "read";
-  return { encoding, bytesMax: isRead ? Math.min(most, READ_BYTES_MAX) : most };
+  return { encoding, bytesMax: isRead ? Math.min(most, READ_REQUEST_BYTES_MAX) : most };
 }
 
 /** @throws any error that is not an `IngressError`, since that is a server bug */
@@ -152,12 +154,12 @@ function encodingHeaders({ exchange }: IngressRequest): readonly string[] {
 async function openStream(call: GrpcCall, method: StreamingMethod): Promise<StreamedResponse> {
   const { request, format, environment } = call;
   await loadFor(request);
-  const facts = { ...bodyFactsOf(call), budget: environment.bodies };
+  const options = { ...bodyOptionsOf(call), budget: environment.bodies };
   // gRPC-Web clients send the whole request before they read the response.
   const parts = format.isWeb
     ? inOnePart(bytesOf(format, await withBody(request, (body) => body)))
     : request.exchange.readParts();
-  const read = (onTooLarge?: OnTooLarge) => readMessages(parts, { ...facts, onTooLarge });
+  const read = (onTooLarge?: OnTooLarge) => readMessages(parts, { ...options, onTooLarge });
   const headers = [...dialInHeaders(call), ...encodingHeaders(request)];
   const answer = (signal: AbortSignal) => {
     const { pass, operation } = request;

@@ -4,7 +4,7 @@ import type { Operation } from "#base/operation";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
-import { DIAL_IN_SERVICE, dialInsOf, factsOf, pieceFactsOf } from "./dial-in.ts";
+import { DIAL_IN_SERVICE, dialInIdentityOf, dialInsOf, pieceInfoOf } from "./dial-in.ts";
 import { follow } from "./follow.ts";
 import { followChanges } from "./follow-changes.ts";
 import type { GrpcFormat } from "./grpc-format.ts";
@@ -13,7 +13,7 @@ import { checkHealth, HEALTH_SERVICE, watchHealth } from "./health.ts";
 import { ingest } from "./ingest.ts";
 import { INGRESS_METHODS, INGRESS_SERVICE } from "./ingress-service.ts";
 import type { OnTooLarge } from "./message-stream.ts";
-import type { Method } from "./method.ts";
+import type { UnaryMethodHandler } from "./method.ts";
 import type { Reflection } from "./reflection.ts";
 import { ingestAsRestate, RESTATE_INGEST_PATH } from "./restate-ingest.ts";
 
@@ -37,7 +37,7 @@ export type StreamingMethod = (
  * A built-in method, either unary or streaming, with the operation that it needs permission for.
  */
 export type BuiltInMethod = { readonly operation: Operation } & (
-  | { readonly answer: Method }
+  | { readonly answer: UnaryMethodHandler }
   | { readonly stream: StreamingMethod }
 );
 
@@ -88,11 +88,12 @@ const METHODS: Readonly<Record<string, BuiltInMethod>> = {
   },
   [`/${DIAL_IN_SERVICE}/Serve`]: {
     operation: serve,
-    stream: (call, read, signal) => dialInsOf(call).carry(factsOf(call.request), read(), signal),
+    stream: (call, read, signal) =>
+      dialInsOf(call).carry(dialInIdentityOf(call.request), read(), signal),
   },
   [`/${DIAL_IN_SERVICE}/Continue`]: {
     operation: serve,
-    stream: (call, read) => dialInsOf(call).takePiece(pieceFactsOf(call.request), read()),
+    stream: (call, read) => dialInsOf(call).takePiece(pieceInfoOf(call.request), read()),
   },
   [`/${DIAL_IN_SERVICE}/Follow`]: {
     operation: serve,

@@ -18,7 +18,7 @@ import {
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
 import { type ReceivedCall, readMetadata } from "./call-method.ts";
-import type { UnaryAnswer } from "./grpc-format.ts";
+import type { UnaryResponse } from "./grpc-format.ts";
 import { failureTrailers, okTrailers, refusalTrailers } from "./grpc-status.ts";
 import { type HandlerCall, invokeHandler } from "./invoke-handler.ts";
 import { inputFormOf, outputFormOf } from "./payload-form.ts";
@@ -86,7 +86,7 @@ function handlerOf(
 export async function callContract(
   { method, entry }: ContractCall,
   { request, received, format, environment }: ReceivedCall,
-): Promise<UnaryAnswer> {
+): Promise<UnaryResponse> {
   const metadata = readMetadata(request.exchange.headers);
   const isBinaryInside = inputFormOf(entry) === "bytes";
   const { payload, key } = readRequest(method, received, {
@@ -143,7 +143,7 @@ function requireKey({ inputType, key }: ContractMethod, { plainTarget }: Handler
   throw invalidArgument(text);
 }
 
-function answerOf(reply: CallReply, method: ContractMethod, forms: MessageForms): UnaryAnswer {
+function answerOf(reply: CallReply, method: ContractMethod, forms: MessageForms): UnaryResponse {
   const { invocationId } = reply;
   const headers = ["x-restate-id", invocationId];
   if (reply.kind === "submitted") {

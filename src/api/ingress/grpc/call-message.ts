@@ -5,19 +5,24 @@ import type { RouteEnvironment } from "../http/environment.ts";
 import type { CallMetadata } from "./call-metadata.ts";
 import type { HandlerCall } from "./invoke-handler.ts";
 import { decodeToJson } from "./json-value.ts";
-import { findNamed } from "./method-names.ts";
+import { findNamedHandler } from "./method-names.ts";
 
 /** Makes every field optional, since a client may leave out any field. */
-export type Maybe<T> = { readonly [K in keyof T]?: T[K] | undefined };
+export type OptionalFields<T> = { readonly [K in keyof T]?: T[K] | undefined };
 
-export type Target = Maybe<{ service: string; handler: string; key: string; scope: string }>;
+export type TargetMessage = OptionalFields<{
+  service: string;
+  handler: string;
+  key: string;
+  scope: string;
+}>;
 
 /** A payload: either JSON as an encoded `google.protobuf.Value`, or raw bytes. */
-export type Payload = Maybe<{ json: Uint8Array; data: Uint8Array }>;
+export type PayloadMessage = OptionalFields<{ json: Uint8Array; data: Uint8Array }>;
 
-export type Call = Maybe<{
-  target: Target;
-  input: Payload;
+export type CallMessage = OptionalFields<{
+  target: TargetMessage;
+  input: PayloadMessage;
   idempotencyKey: string;
   limitKey: string;
 }>;
@@ -27,23 +32,31 @@ export type Call = Maybe<{
  *
  * @throws IngressError if there is no such handler, or the input cannot be read
  */
-export function understand(
-  { target, input, ...own }: Call,
+export function resolveCallMessage(
+  { target, input, ...own }: CallMessage,
   metadata: CallMetadata,
   { handlers }: RouteEnvironment,
 ): Omit<HandlerCall, "wayIn" | "isSend" | "delay"> {
   const { service = "", handler = "", key, scope = metadata.scope } = target ?? {};
-  const entry = findNamed(handlers, service, handler);
+  const entry = findNamedHandler(handlers, service, handler);
   // Ignore metadata that does not apply, since a client's interceptor sets it on all calls.
   const isRun = entry.plainTarget.handlerType === "workflow";
   const idempotencyKey = own.idempotencyKey ?? (isRun ? undefined : metadata.idempotencyKey);
   const limitKey = own.limitKey ?? (scope === undefined ? undefined : metadata.limitKey);
   const payload = payloadOf(input);
-  return { entry, key, keyPlace: "'key' of the target", scope, limitKey, idempotencyKey, payload };
+  return {
+    entry,
+    key,
+    keyLocation: "'key' of the target",
+    scope,
+    limitKey,
+    idempotencyKey,
+    payload,
+  };
 }
 
 /** @throws IngressError if it cannot be read */
-export function payloadOf(payload: Payload | undefined): Uint8Array {
+export function payloadOf(payload: PayloadMessage | undefined): Uint8Array {
   if (payload?.json === undefined) return payload?.data ?? EMPTY_BODY;
   try {
     return Buffer.from(decodeToJson(payload.json), "utf8");

@@ -1,7 +1,7 @@
 /** Names of the gRPC metadata entries that control a call. */
 import { findAsciiHeader } from "#runtime/submit/header-fields";
 
-export const METADATA = {
+export const CALL_METADATA_NAMES = {
   key: "stet-key",
   /** For keys that are not ASCII. gRPC sends `-bin` entries as base64. */
   binaryKey: "stet-key-bin",
@@ -26,8 +26,8 @@ export interface CallMetadata {
 /** @throws IngressError if a value is not ASCII */
 export function readCallMetadata(headers: readonly string[]): CallMetadata {
   return {
-    scope: findAsciiHeader(headers, METADATA.scope),
-    limitKey: findAsciiHeader(headers, METADATA.limitKey),
-    idempotencyKey: findAsciiHeader(headers, METADATA.idempotencyKey),
+    scope: findAsciiHeader(headers, CALL_METADATA_NAMES.scope),
+    limitKey: findAsciiHeader(headers, CALL_METADATA_NAMES.limitKey),
+    idempotencyKey: findAsciiHeader(headers, CALL_METADATA_NAMES.idempotencyKey),
   };
 }

@@ -5,8 +5,8 @@ import { findAsciiHeader, findHeader } from "#runtime/submit/header-fields";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
-import { METADATA, readCallMetadata } from "./call-metadata.ts";
-import type { GrpcFormat, UnaryAnswer } from "./grpc-format.ts";
+import { CALL_METADATA_NAMES, readCallMetadata } from "./call-metadata.ts";
+import type { GrpcFormat, UnaryResponse } from "./grpc-format.ts";
 import { failureTrailers, okTrailers } from "./grpc-status.ts";
 import { type HandlerCall, invokeHandler } from "./invoke-handler.ts";
 import {
@@ -31,7 +31,7 @@ export interface ReceivedCall {
 export async function callMethod(
   entry: HandlerEntry,
   { request, received, format, environment }: ReceivedCall,
-): Promise<UnaryAnswer> {
+): Promise<UnaryResponse> {
   const metadata = readMetadata(request.exchange.headers);
   const payload = format.isJson ? received : toPayload(received, inputFormOf(entry));
   const reply = await invokeHandler(
@@ -50,30 +50,30 @@ export async function callMethod(
 export function readMetadata(
   headers: readonly string[],
 ): Omit<HandlerCall, "wayIn" | "entry" | "payload"> {
-  const send = findAsciiHeader(headers, METADATA.send);
+  const send = findAsciiHeader(headers, CALL_METADATA_NAMES.send);
   return {
     key: keyOf(headers),
-    keyPlace: `'${METADATA.key}' in the metadata`,
+    keyLocation: `'${CALL_METADATA_NAMES.key}' in the metadata`,
     ...readCallMetadata(headers),
     isSend: send !== undefined && send !== "false",
-    delay: findAsciiHeader(headers, METADATA.delay),
+    delay: findAsciiHeader(headers, CALL_METADATA_NAMES.delay),
   };
 }
 
 function keyOf(headers: readonly string[]): string | undefined {
-  const binary = findHeader(headers, METADATA.binaryKey);
-  if (binary === undefined) return findAsciiHeader(headers, METADATA.key);
+  const binary = findHeader(headers, CALL_METADATA_NAMES.binaryKey);
+  if (binary === undefined) return findAsciiHeader(headers, CALL_METADATA_NAMES.key);
   try {
     return strictUtf8.decode(Buffer.from(binary, "base64"));
   } catch {
-    throw invalidArgument(`the key in ${METADATA.binaryKey} is not UTF-8`);
+    throw invalidArgument(`the key in ${CALL_METADATA_NAMES.binaryKey} is not UTF-8`);
   }
 }
 
 function answerOf(
   reply: CallReply,
   { format, form }: { readonly format: GrpcFormat; readonly form: PayloadForm },
-): UnaryAnswer {
+): UnaryResponse {
   const headers = ["x-restate-id", reply.invocationId];
   if (reply.kind === "submitted") {
     const message = format.isJson ? Buffer.from("null") : toMessage(new Uint8Array(0), form);

@@ -142,9 +142,9 @@ function describeMessage([name, node]: NamedNode, outer: Scope): Descriptor {
     name,
     field: fields.map(([fieldName, declared]) => {
       const oneofIndex = oneofs.findIndex(([, { oneof }]) => oneof.includes(fieldName));
-      const place = oneofIndex < 0 ? undefined : oneofIndex;
+      const index = oneofIndex < 0 ? undefined : oneofIndex;
       if (declared.keyType === undefined) {
-        return { ...describeField(fieldName, declared, scope), oneofIndex: place };
+        return { ...describeField(fieldName, declared, scope), oneofIndex: index };
       }
       const typeName = `.${scope.name}.${entryNameOf(fieldName)}`;
       const shape = { number: declared.id, label: LABEL_REPEATED, type: TYPE_MESSAGE };

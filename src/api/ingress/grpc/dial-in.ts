@@ -11,7 +11,7 @@ export const DIAL_IN_SERVICE = "stet.deployment.v1.DialIn";
 const PATHS = `/${DIAL_IN_SERVICE}/`;
 
 /** Returns whether a request path belongs to the service for handlers that dial in. */
-export function isOfDialIns(target: string): boolean {
+export function isDialInPath(target: string): boolean {
   return target.startsWith(PATHS);
 }
 
@@ -44,7 +44,7 @@ export function dialInsOf({ request, format, environment }: DialInCall): DialInS
 }
 
 /** Identifies the process that dials in. @throws IngressError if its name is not valid */
-export function factsOf({ exchange }: IngressRequest): {
+export function dialInIdentityOf({ exchange }: IngressRequest): {
   readonly name: string;
   readonly process: string;
   readonly stream: string | undefined;
@@ -57,7 +57,7 @@ export function factsOf({ exchange }: IngressRequest): {
 }
 
 /** Reads from the headers which piece of a response this request carries, and for which stream. */
-export function pieceFactsOf({ exchange }: IngressRequest): {
+export function pieceInfoOf({ exchange }: IngressRequest): {
   readonly stream: string;
   readonly number: number;
 } {

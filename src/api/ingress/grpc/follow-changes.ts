@@ -26,7 +26,7 @@ const requestMessage = ingressMessage<{
 }>("FollowChangesRequest");
 const responseMessage = ingressMessage<{ cursor: string; change: object }>("FollowChangesResponse");
 
-interface Asked {
+interface FeedCall {
   readonly request: IngressRequest;
   readonly environment: RouteEnvironment;
 }
@@ -34,7 +34,7 @@ interface Asked {
 /** @throws IngressError */
 export async function* followChanges(
   messages: AsyncIterator<Uint8Array>,
-  call: Asked,
+  call: FeedCall,
   client: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   const { changeFeed, authorizer, limits, stopping } = call.environment;
@@ -49,10 +49,10 @@ export async function* followChanges(
     // An ingress is often public, and the feed shows the state of every object.
     const isAllowed = (): boolean =>
       authorizer !== undefined || feed.document.settings?.isIngressOpen !== false;
-    const asked = { cursor: cursor || "now", services, limits, signal };
-    const reader = await recordReader(call, asked, () => {
+    const readOptions = { cursor: cursor || "now", services, limits, signal };
+    const reader = await recordReader(call, readOptions, () => {
       if (!isAllowed()) throw needsTokens();
-      return feed.follow(asked);
+      return feed.follow(readOptions);
     });
     let isQuiet = true;
     while (!reader.isOver) {
@@ -77,7 +77,7 @@ export async function* followChanges(
 
 /** The feed shows all state, so its readers are in the audit log even if calls are not. */
 async function recordReader<T>(
-  { request, environment: { feedAudit = NO_AUDIT } }: Asked,
+  { request, environment: { feedAudit = NO_AUDIT } }: FeedCall,
   { cursor, services = [] }: { readonly cursor: string; readonly services: string[] | undefined },
   open: () => Promise<T>,
 ): Promise<T> {

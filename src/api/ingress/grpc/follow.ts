@@ -10,11 +10,11 @@ import {
 } from "#runtime/partition/index";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { refuseRoutingFailure, shuttingDown } from "#runtime/submit/routing-failure";
-import type { Payload } from "./call-message.ts";
+import type { PayloadMessage } from "./call-message.ts";
 import { ingressMessage } from "./ingress-message.ts";
 import type { MethodRequest } from "./method.ts";
 import { idOf, type NamedInvocation, unknownInvocation } from "./named-invocation.ts";
-import { toldOutcome } from "./outcome.ts";
+import { outcomeFieldsOf } from "./outcome.ts";
 import { statusOf } from "./status.ts";
 import { stepOf } from "./step.ts";
 
@@ -26,7 +26,7 @@ interface FollowEvent {
   readonly cursor: string;
   readonly status: ReturnType<typeof statusOf>;
   readonly step: ReturnType<typeof stepOf>;
-  readonly end: { readonly output: Payload | undefined; readonly stepsAreLost: boolean };
+  readonly end: { readonly output: PayloadMessage | undefined; readonly stepsAreLost: boolean };
 }
 const eventMessage = ingressMessage<FollowEvent>("FollowEvent");
 
@@ -96,24 +96,24 @@ class FollowMessages {
 
   /** Waits for the next update, and yields its events. */
   async *next(signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    const news = await this.#follower
+    const update = await this.#follower
       .next(signal)
       .catch((error: unknown) => refuseRoutingFailure(error, "read"));
-    if (news.kind === "gone") {
+    if (update.kind === "gone") {
       yield this.#end(await this.#unkeptResult(), false);
       return;
     }
-    if (news.kind === "replaced") {
+    if (update.kind === "replaced") {
       const text = "the cursor is of an earlier run with the same id: follow this one without it";
       throw new IngressError("INVOCATION_NOT_FOUND", text);
     }
-    const { progress, before } = news;
+    const { progress, before } = update;
     const { known } = this.#follower;
     for (const [offset, entry] of progress.entries.entries()) {
       const index = before.entryCount + offset;
       this.#lastType = entry.type;
-      const told = { ...known, entryCount: index + 1, mark: before.mark };
-      yield encodeEvent(told, { step: stepOf(this.#id, index, entry) });
+      const fields = { ...known, entryCount: index + 1, mark: before.mark };
+      yield encodeEvent(fields, { step: stepOf(this.#id, index, entry) });
     }
     if (progress.hasMore) return;
     if (known.mark !== before.mark) {
@@ -126,9 +126,9 @@ class FollowMessages {
   #end(result: InvocationResult, isJournalKept: boolean): Uint8Array {
     this.isOver = true;
     const stepsAreLost = !isJournalKept && this.#lastType !== COMMAND_TYPES.output;
-    const { value: output, ...told } = toldOutcome(result);
+    const { value: output, ...fields } = outcomeFieldsOf(result);
     const known = { ...this.#follower.known, mark: OVER };
-    return encodeEvent(known, { end: { ...told, output, stepsAreLost } });
+    return encodeEvent(known, { end: { ...fields, output, stepsAreLost } });
   }
 
   /**

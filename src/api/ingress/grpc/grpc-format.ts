@@ -36,22 +36,22 @@ export function grpcFormatOf(contentType: string | undefined): GrpcFormat | unde
 }
 
 /** The response to a unary call. It has no message if the call failed. */
-export interface UnaryAnswer {
+export interface UnaryResponse {
   /** Names in lower case, alternating with values. */
   readonly headers: readonly string[];
   readonly message: Uint8Array | undefined;
   readonly trailers: readonly string[];
 }
 
-export function grpcResponse(format: GrpcFormat, answer: UnaryAnswer): IngressResponse {
+export function grpcResponse(format: GrpcFormat, answer: UnaryResponse): IngressResponse {
   const headers = ["content-type", format.contentType, ...answer.headers];
   const body = answer.message === undefined ? new Uint8Array(0) : frameOf(answer.message);
   if (!format.isWeb) return { status: 200, headers, body, trailers: answer.trailers };
   const whole = Buffer.concat([body, trailersFrame(answer.trailers)]);
-  return { status: 200, headers, body: format.isText ? textOf(whole) : whole };
+  return { status: 200, headers, body: format.isText ? toBase64Body(whole) : whole };
 }
 
 /** Encodes bytes as base64, for gRPC-Web clients that can read only text. */
-export function textOf(bytes: Uint8Array): Uint8Array {
+export function toBase64Body(bytes: Uint8Array): Uint8Array {
   return Buffer.from(Buffer.from(bytes).toString("base64"), "latin1");
 }

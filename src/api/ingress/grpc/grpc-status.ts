@@ -122,8 +122,8 @@ function trailersOf(
 ): readonly string[] {
   const { message, encoded } = shortenMessage(text);
   const detailsBytesMax = ((TRAILERS_BYTES_MAX - encoded.length) * 3) / 4;
-  const roomBytes = detailsBytesMax - Buffer.byteLength(message) - ENVELOPE_BYTES;
-  const fitting = { ...info, metadata: entriesWithin(roomBytes, info.metadata) };
+  const availableBytes = detailsBytesMax - Buffer.byteLength(message) - ENVELOPE_BYTES;
+  const fitting = { ...info, metadata: entriesWithin(availableBytes, info.metadata) };
   const details = [detailOf("ErrorInfo", encodeUnprefixed(errorInfoCodec, fitting))];
   const seconds = findHeader(headers, RETRY_AFTER);
   if (seconds !== undefined) {
@@ -150,11 +150,11 @@ function detailOf(type: string, value: Uint8Array): Detail {
  * be mistaken for another value.
  */
 function entriesWithin(bytesMax: number, metadata: ErrorInfo["metadata"]): ErrorInfo["metadata"] {
-  let roomBytes = bytesMax;
+  let availableBytes = bytesMax;
   return metadata.filter(([key, value]) => {
     const bytes = Buffer.byteLength(key) + Buffer.byteLength(value) + ENTRY_BYTES;
-    if (bytes > roomBytes) return false;
-    roomBytes -= bytes;
+    if (bytes > availableBytes) return false;
+    availableBytes -= bytes;
     return true;
   });
 }

@@ -5,7 +5,7 @@ import { field, message, optional, string, uint } from "#base/wire-codec";
 import { serviceNotFound } from "#runtime/submit/ingress-error";
 import { shuttingDown } from "#runtime/submit/routing-failure";
 import type { RouteEnvironment } from "../http/environment.ts";
-import { readSent } from "./ingress-message.ts";
+import { decodeClientMessage } from "./ingress-message.ts";
 import { findServiceByGrpcName } from "./method-names.ts";
 
 /** Full name of the service. */
@@ -27,7 +27,7 @@ const responseCodec = message<{ status: number }>({ status: field(1, uint) });
  * @throws IngressError for an unknown service
  */
 export function checkHealth(received: Uint8Array, { stopping, ...known }: Watched): Uint8Array {
-  const { service = "" } = readSent(() => decodeUnprefixed(requestCodec, received));
+  const { service = "" } = decodeClientMessage(() => decodeUnprefixed(requestCodec, received));
   if (!isKnown(service, known)) throw serviceNotFound(service);
   return encodeUnprefixed(responseCodec, { status: stopping.aborted ? NOT_SERVING : SERVING });
 }
@@ -44,13 +44,13 @@ export async function* watchHealth(
 ): AsyncGenerator<Uint8Array> {
   const first = await messages.next();
   if (first.done === true) return;
-  const { service = "" } = readSent(() => decodeUnprefixed(requestCodec, first.value));
+  const { service = "" } = decodeClientMessage(() => decodeUnprefixed(requestCodec, first.value));
   const isOver = AbortSignal.any([signal, stopping]);
-  let told: number | undefined;
+  let lastSent: number | undefined;
   while (!isOver.aborted) {
     const status = isKnown(service, known) ? SERVING : SERVICE_UNKNOWN;
-    if (status !== told) yield encodeUnprefixed(responseCodec, { status });
-    told = status;
+    if (status !== lastSent) yield encodeUnprefixed(responseCodec, { status });
+    lastSent = status;
     // An abort only ends the sleep early, so ignore its error.
     await sleep(WATCH_MS, undefined, { signal: isOver }).catch(() => {});
   }

@@ -8,13 +8,13 @@ import {
   refusedRecord,
 } from "#runtime/submit/enter-record";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
-import { type Call, type Maybe, understand } from "./call-message.ts";
+import { type CallMessage, type OptionalFields, resolveCallMessage } from "./call-message.ts";
 import { readCallMetadata } from "./call-metadata.ts";
 import { RecordIntake, type RecordSource } from "./ingested-call.ts";
 import { ingressMessage } from "./ingress-message.ts";
 import type { OnTooLarge } from "./message-stream.ts";
 
-type Record = Maybe<{ offset: number; call: Call }>;
+type Record = OptionalFields<{ offset: number; call: CallMessage }>;
 const requestMessage = ingressMessage<{ producer: string; record: Record }>("IngestRequest");
 const progressMessage = ingressMessage<RecordProgress<RefusedRecord>>("IngestResponse");
 
@@ -75,7 +75,7 @@ class RecordReader {
     const refused = await this.#intake.take({ producer, offset }, () => {
       // Ignore an idempotency key in the metadata, which would merge all records into one call.
       const metadata = { ...readCallMetadata(request.exchange.headers), idempotencyKey: undefined };
-      const understood = understand(call, metadata, environment);
+      const understood = resolveCallMessage(call, metadata, environment);
       const isRun = understood.entry.plainTarget.handlerType === "workflow";
       // Many clients send an empty string for a field that is not set.
       const given = understood.idempotencyKey || undefined;

@@ -48,7 +48,7 @@ export class RecordIntake {
     let command: CallCommand;
     try {
       call = read();
-      const admitted = admitCall(call, environment, call.keyPlace);
+      const admitted = admitCall(call, environment, call.keyLocation);
       command = buildCommand(admitted, contentOf(outer, call, environment), environment);
     } catch (error) {
       if (!(error instanceof IngressError) || error.isRetryable) throw error;

@@ -5,12 +5,12 @@ import { IngressError } from "#runtime/submit/ingress-error";
 
 /** Returns the codec of a message in `stet.ingress.v1`. */
 export function ingressMessage<T extends object>(name: string): ProtoMessage<T> {
-  return fromClients(messageOf<T>(`stet.ingress.v1.${name}`));
+  return clientMessageCodec(messageOf<T>(`stet.ingress.v1.${name}`));
 }
 
 /** Wraps a codec so that `decode` throws an `IngressError` for malformed input. */
-export function fromClients<T>({ encode, decode }: ProtoMessage<T>): ProtoMessage<T> {
-  return { encode, decode: (source) => readSent(() => decode(source)) };
+export function clientMessageCodec<T>({ encode, decode }: ProtoMessage<T>): ProtoMessage<T> {
+  return { encode, decode: (source) => decodeClientMessage(() => decode(source)) };
 }
 
 /**
@@ -18,7 +18,7 @@ export function fromClients<T>({ encode, decode }: ProtoMessage<T>): ProtoMessag
  *
  * @throws IngressError if the message is malformed
  */
-export function readSent<T>(read: () => T): T {
+export function decodeClientMessage<T>(read: () => T): T {
   try {
     return read();
   } catch (error) {

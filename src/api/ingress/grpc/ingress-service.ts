@@ -9,28 +9,43 @@ import type { CallReply } from "#runtime/submit/enter-call";
 import { findAsciiHeader } from "#runtime/submit/header-fields";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
-import { type Call, type Maybe, type Payload, understand } from "./call-message.ts";
-import { METADATA, readCallMetadata } from "./call-metadata.ts";
-import type { UnaryAnswer } from "./grpc-format.ts";
+import {
+  type CallMessage,
+  type OptionalFields,
+  type PayloadMessage,
+  resolveCallMessage,
+} from "./call-message.ts";
+import { CALL_METADATA_NAMES, readCallMetadata } from "./call-metadata.ts";
+import type { UnaryResponse } from "./grpc-format.ts";
 import { failureTrailers } from "./grpc-status.ts";
 import { ingressMessage } from "./ingress-message.ts";
 import { invokeHandler } from "./invoke-handler.ts";
-import { answer, ask, DONE, type Method, type MethodRequest } from "./method.ts";
+import {
+  answer,
+  EMPTY_OK_RESPONSE,
+  type MethodRequest,
+  requestPartition,
+  type UnaryMethodHandler,
+} from "./method.ts";
 import { idOf, invocationMessage, unknownInvocation } from "./named-invocation.ts";
-import { formOf, outcomeOf, packed } from "./outcome.ts";
+import { formOf, outcomeOf, packPayload } from "./outcome.ts";
 import { outputFormOf, type PayloadForm } from "./payload-form.ts";
 import { completePromise, peekPromise, sendSignal } from "./promises.ts";
 import { status } from "./status.ts";
 
 export const INGRESS_SERVICE = "stet.ingress.v1.Ingress";
 
-const callMessage = ingressMessage<Call>("CallRequest");
-const sendMessage = ingressMessage<{ call: Call; delay: string; time: string }>("SendRequest");
-const sentMessage = ingressMessage<{ invocationId: string }>("SendResponse");
-const resultMessage = ingressMessage<{ invocationId: string; output: Payload }>("Result");
-const completionMessage = ingressMessage<{ awakeableId: string; value: Payload; failure: string }>(
-  "CompleteAwakeableRequest",
+const callMessage = ingressMessage<CallMessage>("CallRequest");
+const sendMessage = ingressMessage<{ call: CallMessage; delay: string; time: string }>(
+  "SendRequest",
 );
+const sentMessage = ingressMessage<{ invocationId: string }>("SendResponse");
+const resultMessage = ingressMessage<{ invocationId: string; output: PayloadMessage }>("Result");
+const completionMessage = ingressMessage<{
+  awakeableId: string;
+  value: PayloadMessage;
+  failure: string;
+}>("CompleteAwakeableRequest");
 
 /** The unary methods, by name. */
 export const INGRESS_METHODS = {
@@ -56,21 +71,31 @@ export const INGRESS_METHODS = {
   SendSignal: { operation: INGRESS_OPERATIONS.send_signal, answer: sendSignal },
   CompletePromise: { operation: INGRESS_OPERATIONS.complete_promise, answer: completePromise },
   PeekPromise: { operation: INGRESS_OPERATIONS.peek_promise, answer: peekPromise },
-} satisfies Readonly<Record<string, { readonly operation: Operation; readonly answer: Method }>>;
+} satisfies Readonly<
+  Record<string, { readonly operation: Operation; readonly answer: UnaryMethodHandler }>
+>;
 
-function send(request: MethodRequest): Promise<UnaryAnswer> {
+function send(request: MethodRequest): Promise<UnaryResponse> {
   const { call: sent = {}, ...start } = sendMessage.decode(request.received);
   const isTimed = (start.delay ?? start.time) !== undefined;
   const { headers } = request.request.exchange;
-  return call(request, sent, isTimed ? start : { delay: findAsciiHeader(headers, METADATA.delay) });
+  return call(
+    request,
+    sent,
+    isTimed ? start : { delay: findAsciiHeader(headers, CALL_METADATA_NAMES.delay) },
+  );
 }
 
 async function call(
   { request, environment }: MethodRequest,
-  named: Call,
-  sending: Maybe<{ delay: string; time: string }> | undefined,
-): Promise<UnaryAnswer> {
-  const understood = understand(named, readCallMetadata(request.exchange.headers), environment);
+  named: CallMessage,
+  sending: OptionalFields<{ delay: string; time: string }> | undefined,
+): Promise<UnaryResponse> {
+  const understood = resolveCallMessage(
+    named,
+    readCallMetadata(request.exchange.headers),
+    environment,
+  );
   const mode = { isSend: sending !== undefined, delay: sending?.delay, time: sending?.time };
   const reply = await invokeHandler(
     request,
@@ -85,9 +110,9 @@ async function call(
 async function readResult(
   method: MethodRequest,
   kind: "attach-invocation" | "get-invocation-output",
-): Promise<UnaryAnswer> {
+): Promise<UnaryResponse> {
   const invocationId = idOf(invocationMessage.decode(method.received), method.request);
-  const reply = await ask(method, { kind, invocationId }, "read");
+  const reply = await requestPartition(method, { kind, invocationId }, "read");
   switch (reply.kind) {
     case "result": {
       const target = reply.target ?? { service: "", handler: "" };
@@ -100,15 +125,19 @@ async function readResult(
   }
 }
 
-async function cancel(method: MethodRequest): Promise<UnaryAnswer> {
+async function cancel(method: MethodRequest): Promise<UnaryResponse> {
   const invocationId = idOf(invocationMessage.decode(method.received), method.request);
-  const reply = await ask(method, { kind: "cancel-invocation", invocationId }, "complete");
+  const reply = await requestPartition(
+    method,
+    { kind: "cancel-invocation", invocationId },
+    "complete",
+  );
   if (reply.kind === "not-found") throw unknownInvocation(invocationId);
   // Cancelling an invocation that has already ended succeeds too.
-  return DONE;
+  return EMPTY_OK_RESPONSE;
 }
 
-async function completeAwakeable(method: MethodRequest): Promise<UnaryAnswer> {
+async function completeAwakeable(method: MethodRequest): Promise<UnaryResponse> {
   const { awakeableId: id = "", value, failure } = completionMessage.decode(method.received);
   const parsed = parseAwakeableId(id);
   if (!parsed.ok) {
@@ -116,16 +145,20 @@ async function completeAwakeable(method: MethodRequest): Promise<UnaryAnswer> {
   }
   const result = outcomeOf(value, failure, "awakeable");
   // The invocations that could wait for such an id have ended long ago.
-  if (parsed.value.kind === "legacy") return DONE;
+  if (parsed.value.kind === "legacy") return EMPTY_OK_RESPONSE;
   const { invocationId, index: signal } = parsed.value;
-  await ask(method, { kind: "append-signal", invocationId, signal, result }, "complete");
-  return DONE;
+  await requestPartition(
+    method,
+    { kind: "append-signal", invocationId, signal, result },
+    "complete",
+  );
+  return EMPTY_OK_RESPONSE;
 }
 
-function resultAnswer(reply: CallReply & { kind: "result" }, form: PayloadForm): UnaryAnswer {
+function resultAnswer(reply: CallReply & { kind: "result" }, form: PayloadForm): UnaryResponse {
   const { invocationId: id, result } = reply;
   if (result.kind === "failure") {
     return { headers: [], message: undefined, trailers: failureTrailers(reply, result.failure) };
   }
-  return answer(resultMessage, { invocationId: id, output: packed(result.value, form) });
+  return answer(resultMessage, { invocationId: id, output: packPayload(result.value, form) });
 }

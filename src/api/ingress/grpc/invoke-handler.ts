@@ -19,7 +19,7 @@ import { inputTypeOf } from "./payload-form.ts";
 export interface HandlerCall extends CallAddress {
   readonly wayIn: WayIn;
   /** Describes where the client passes the key, for error messages. */
-  readonly keyPlace: string;
+  readonly keyLocation: string;
   readonly limitKey: string | undefined;
   /** If true, the response only acknowledges the call. A delay has the same effect. */
   readonly isSend: boolean;
@@ -43,7 +43,7 @@ export async function invokeHandler(
   if (admission?.refuses("client")) throw overloaded();
   const content = contentOf(request, call, environment);
   request.call = { service: call.entry.resolved.service, mode: content.mode };
-  const submit = prepareCall(admitCall(call, environment, call.keyPlace), content, environment);
+  const submit = prepareCall(admitCall(call, environment, call.keyLocation), content, environment);
   return admission?.enterCall(call.payload.length)?.then(submit) ?? submit();
 }
 

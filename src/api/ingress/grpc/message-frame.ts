@@ -14,7 +14,7 @@ const TRAILERS = 0x80;
 const gunzipAsync = promisify(gunzip);
 
 /** The compression and size limit for reading the messages of a body. */
-export interface BodyFacts {
+export interface MessageReadOptions {
   /** Value of `grpc-encoding`. */
   readonly encoding: string | undefined;
   /** Maximum size of a message after decompression. */
@@ -26,7 +26,10 @@ export interface BodyFacts {
  *
  * @throws IngressError synchronously or as a rejection
  */
-export function readMessage(body: Uint8Array, facts: BodyFacts): Uint8Array | Promise<Uint8Array> {
+export function readMessage(
+  body: Uint8Array,
+  options: MessageReadOptions,
+): Uint8Array | Promise<Uint8Array> {
   const view = new DataView(body.buffer, body.byteOffset, body.length);
   const length = body.length < PREFIX_BYTES ? -1 : view.getUint32(1);
   if (length !== body.length - PREFIX_BYTES) {
@@ -34,7 +37,7 @@ export function readMessage(body: Uint8Array, facts: BodyFacts): Uint8Array | Pr
     throw new IngressError("BODY_UNREADABLE", `cannot read body: ${reason}`);
   }
   const message = body.subarray(PREFIX_BYTES);
-  return body[0] === COMPRESSED ? unpack(message, facts) : message;
+  return body[0] === COMPRESSED ? unpack(message, options) : message;
 }
 
 /**
@@ -47,7 +50,7 @@ export function endOfMessage(bytes: Uint8Array): number {
 }
 
 /** Returns the error for a message above the size limit. */
-export function messageTooLarge({ bytesMax }: Pick<BodyFacts, "bytesMax">): IngressError {
+export function messageTooLarge({ bytesMax }: Pick<MessageReadOptions, "bytesMax">): IngressError {
   const text = `cannot read body: a message has more than ${bytesMax} bytes`;
   return new IngressError("PAYLOAD_TOO_LARGE", text);
 }
@@ -63,7 +66,10 @@ export function beginningOf(frame: Uint8Array): Uint8Array {
   }
 }
 
-async function unpack(message: Uint8Array, { encoding, bytesMax }: BodyFacts): Promise<Uint8Array> {
+async function unpack(
+  message: Uint8Array,
+  { encoding, bytesMax }: MessageReadOptions,
+): Promise<Uint8Array> {
   if (encoding !== "gzip") {
     const text = `grpc-encoding '${encoding}' is not supported, use gzip or identity`;
     throw new IngressError("NOT_SUPPORTED", text);

@@ -7,14 +7,14 @@ import type { StreamedResponse } from "#platform/listener/streamed-response";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { overloaded } from "#runtime/submit/routing-failure";
 import { bodyRefusal } from "../http/ingress-request.ts";
-import { type GrpcFormat, textOf } from "./grpc-format.ts";
+import { type GrpcFormat, toBase64Body } from "./grpc-format.ts";
 import { okTrailers, refusalTrailers } from "./grpc-status.ts";
 import {
   BEGINNING_BYTES,
-  type BodyFacts,
   beginningOf,
   endOfMessage,
   frameOf,
+  type MessageReadOptions,
   messageTooLarge,
   PREFIX_BYTES,
   readMessage,
@@ -25,7 +25,7 @@ import {
 const UNFINISHED_MS = 60_000;
 
 /** Limits for reading the messages of a stream. */
-export interface StreamFacts extends BodyFacts {
+export interface MessageStreamOptions extends MessageReadOptions {
   /** Counts the buffered bytes of incomplete messages, across all streams. */
   readonly budget: ByteBudget;
   readonly unfinishedMs?: number;
@@ -46,9 +46,9 @@ export type OnTooLarge = (beginning: Uint8Array) => Promise<void>;
  */
 export async function* readMessages(
   parts: AsyncIterable<Uint8Array>,
-  facts: StreamFacts,
+  options: MessageStreamOptions,
 ): AsyncGenerator<Uint8Array> {
-  const { budget, onTooLarge, unfinishedMs = UNFINISHED_MS } = facts;
+  const { budget, onTooLarge, unfinishedMs = UNFINISHED_MS } = options;
   const source = parts[Symbol.asyncIterator]();
   const held = new ByteGatherer();
   const hold = (bytes: Uint8Array): void => {
@@ -73,11 +73,11 @@ export async function* readMessages(
       let rest = held.take();
       for (;;) {
         const end = endOfMessage(rest);
-        const isTooLarge = end - PREFIX_BYTES > facts.bytesMax;
-        if (isTooLarge && onTooLarge === undefined) throw messageTooLarge(facts);
+        const isTooLarge = end - PREFIX_BYTES > options.bytesMax;
+        if (isTooLarge && onTooLarge === undefined) throw messageTooLarge(options);
         wantedBytes = isTooLarge ? Math.min(end, PREFIX_BYTES + BEGINNING_BYTES) : end;
         if (wantedBytes > rest.length) break;
-        const message = await readOrLeave(rest.subarray(0, end), isTooLarge, facts);
+        const message = await readOrLeave(rest.subarray(0, end), isTooLarge, options);
         if (message !== undefined) yield message;
         unwantedBytes = Math.max(0, end - rest.length);
         rest = rest.subarray(end);
@@ -95,11 +95,11 @@ export async function* readMessages(
 async function readOrLeave(
   frame: Uint8Array,
   isTooLarge: boolean,
-  { onTooLarge, ...facts }: StreamFacts,
+  { onTooLarge, ...options }: MessageStreamOptions,
 ): Promise<Uint8Array | undefined> {
-  if (onTooLarge === undefined) return await readMessage(frame, facts);
+  if (onTooLarge === undefined) return await readMessage(frame, options);
   try {
-    if (!isTooLarge) return await readMessage(frame, facts);
+    if (!isTooLarge) return await readMessage(frame, options);
   } catch (error) {
     if (!(error instanceof IngressError) || error.code !== "PAYLOAD_TOO_LARGE") throw error;
   }
@@ -126,7 +126,7 @@ export function streamAnswers(
   answers: (signal: AbortSignal) => AsyncIterable<Uint8Array>,
   headers: readonly string[] = [],
 ): StreamedResponse {
-  const pack = (frame: Uint8Array) => (format.isText ? textOf(frame) : frame);
+  const pack = (frame: Uint8Array) => (format.isText ? toBase64Body(frame) : frame);
   let trailers = okTrailers();
   return {
     status: 200,

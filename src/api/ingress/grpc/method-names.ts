@@ -17,7 +17,7 @@ export function grpcNameOf(name: string): string {
  *
  * @throws IngressError if no handler matches, or more than one
  */
-export function findNamed(
+export function findNamedHandler(
   handlers: HandlerCache,
   serviceName: string,
   handlerName: string,

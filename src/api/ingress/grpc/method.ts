@@ -7,7 +7,7 @@ import type { PartitionReply, PartitionRequest } from "#runtime/partition/index"
 import { type PartitionOperation, refuseRoutingFailure } from "#runtime/submit/routing-failure";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
-import type { UnaryAnswer } from "./grpc-format.ts";
+import type { UnaryResponse } from "./grpc-format.ts";
 import { okTrailers } from "./grpc-status.ts";
 
 export interface MethodRequest {
@@ -19,10 +19,10 @@ export interface MethodRequest {
 /**
  * Handles a unary request. It refuses a request by throwing or rejecting with an `IngressError`.
  */
-export type Method = (request: MethodRequest) => Promise<UnaryAnswer>;
+export type UnaryMethodHandler = (request: MethodRequest) => Promise<UnaryResponse>;
 
 /** Sends a request to the partition of an invocation. */
-export function ask(
+export function requestPartition(
   { request: { exchange }, environment }: Omit<MethodRequest, "received">,
   request: Extract<PartitionRequest, { readonly invocationId: InvocationId }>,
   operation: PartitionOperation,
@@ -33,9 +33,13 @@ export function ask(
 }
 
 /** Builds a successful response with a message. */
-export function answer<T>(message: ProtoMessage<T>, fields: Partial<T>): UnaryAnswer {
+export function answer<T>(message: ProtoMessage<T>, fields: Partial<T>): UnaryResponse {
   return { headers: [], message: message.encode(fields), trailers: okTrailers() };
 }
 
 /** A successful response with an empty message. */
-export const DONE: UnaryAnswer = { headers: [], message: EMPTY_BODY, trailers: okTrailers() };
+export const EMPTY_OK_RESPONSE: UnaryResponse = {
+  headers: [],
+  message: EMPTY_BODY,
+  trailers: okTrailers(),
+};

@@ -5,17 +5,17 @@ import { findScopeNameProblem } from "#core/model/scope-name";
 import { type CallSubject, invocationIdOf } from "#runtime/calls/call-subject";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import type { IngressRequest } from "../http/ingress-request.ts";
-import type { Maybe, Target } from "./call-message.ts";
+import type { OptionalFields, TargetMessage } from "./call-message.ts";
 import { readCallMetadata } from "./call-metadata.ts";
 import { ingressMessage } from "./ingress-message.ts";
 
 /** Identifies the run of a workflow. */
-export type WorkflowRun = Maybe<{ workflow: string; key: string; scope: string }>;
+export type WorkflowRun = OptionalFields<{ workflow: string; key: string; scope: string }>;
 
-type IdempotentCall = Maybe<{ target: Target; idempotencyKey: string }>;
+type IdempotentCall = OptionalFields<{ target: TargetMessage; idempotencyKey: string }>;
 
 /** Identifies an invocation by its id, its workflow or its idempotency key. */
-export type NamedInvocation = Maybe<{
+export type NamedInvocation = OptionalFields<{
   invocationId: string;
   workflow: WorkflowRun;
   idempotent: IdempotentCall;
@@ -37,7 +37,10 @@ export function idOf(named: NamedInvocation | undefined, request: IngressRequest
 }
 
 /** Returns the scope from the message, or else from the gRPC metadata. */
-export function scopeOf({ scope }: Maybe<{ scope: string }>, { exchange }: IngressRequest) {
+export function scopeOf(
+  { scope }: OptionalFields<{ scope: string }>,
+  { exchange }: IngressRequest,
+) {
   return scope ?? readCallMetadata(exchange.headers).scope;
 }
 

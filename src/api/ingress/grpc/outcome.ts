@@ -4,7 +4,7 @@ import { type Failure, failureOf, type InvocationResult } from "#core/model/inde
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import type { RouteEnvironment } from "../http/environment.ts";
-import { type Maybe, type Payload, payloadOf } from "./call-message.ts";
+import { type OptionalFields, type PayloadMessage, payloadOf } from "./call-message.ts";
 import { encodeJson } from "./json-value.ts";
 import { outputFormOf, type PayloadForm } from "./payload-form.ts";
 
@@ -26,8 +26,8 @@ export function failureMessageOf({ code, message, metadata = [] }: Failure): Fai
 }
 
 /** The fields that carry a result in the events of a stream. */
-export type OutcomeFields = Maybe<{
-  value: Payload;
+export type OutcomeFields = OptionalFields<{
+  value: PayloadMessage;
   failure: FailureMessage;
   omittedBytes: number;
 }>;
@@ -36,26 +36,26 @@ export type OutcomeFields = Maybe<{
  * Larger values are omitted from events. Most clients refuse messages above 4 MiB, and could never
  * get past such an event.
  */
-const TOLD_BYTES_MAX = 1024 * 1024;
+const EVENT_VALUE_BYTES_MAX = 1024 * 1024;
 
 /** Returns the fields for a result. A large value is replaced by its size. */
-export function toldOutcome(result: InvocationResult | undefined): OutcomeFields {
+export function outcomeFieldsOf(result: InvocationResult | undefined): OutcomeFields {
   if (result?.kind === "failure") {
     return { failure: failureMessageOf(result.failure) };
   }
   if (result === undefined) return {};
   const { length } = result.value;
-  const value = length > TOLD_BYTES_MAX ? undefined : packed(result.value, "json");
+  const value = length > EVENT_VALUE_BYTES_MAX ? undefined : packPayload(result.value, "json");
   const messageBytes = value?.json?.length ?? length;
-  if (messageBytes > TOLD_BYTES_MAX) return { omittedBytes: length };
+  if (messageBytes > EVENT_VALUE_BYTES_MAX) return { omittedBytes: length };
   return { value };
 }
 
 /**
- * Packs a value as a `Payload`. A value that is declared as JSON but is invalid is sent as bytes,
+ * Packs a value as a `PayloadMessage`. A value that is declared as JSON but is invalid is sent as bytes,
  * so nothing is lost.
  */
-export function packed(value: Uint8Array, form: PayloadForm): Payload {
+export function packPayload(value: Uint8Array, form: PayloadForm): PayloadMessage {
   if (form === "bytes") return { data: value };
   try {
     return { json: encodeJson(value) };
@@ -71,7 +71,7 @@ export function packed(value: Uint8Array, form: PayloadForm): Payload {
  * @throws IngressError if neither is given, or the value cannot be read
  */
 export function outcomeOf(
-  value: Payload | undefined,
+  value: PayloadMessage | undefined,
   failure: string | undefined,
   what: string,
 ): InvocationResult {

@@ -2,55 +2,57 @@
 import type { PromiseRequest } from "#runtime/partition/index";
 import { IngressError, invalidArgument, serviceNotFound } from "#runtime/submit/ingress-error";
 import { readProgress } from "../http/stage.ts";
-import type { Maybe, Payload } from "./call-message.ts";
-import type { UnaryAnswer } from "./grpc-format.ts";
+import type { OptionalFields, PayloadMessage } from "./call-message.ts";
+import type { UnaryResponse } from "./grpc-format.ts";
 import { ingressMessage } from "./ingress-message.ts";
-import { answer, ask, DONE, type MethodRequest } from "./method.ts";
+import { answer, EMPTY_OK_RESPONSE, type MethodRequest, requestPartition } from "./method.ts";
 import { findServiceByGrpcName } from "./method-names.ts";
 import {
   idOf,
   idOfSubject,
-  scopeOf,
   type NamedInvocation,
+  scopeOf,
   unknownInvocation,
   type WorkflowRun,
 } from "./named-invocation.ts";
-import { type FailureMessage, failureMessageOf, outcomeOf, packed } from "./outcome.ts";
+import { type FailureMessage, failureMessageOf, outcomeOf, packPayload } from "./outcome.ts";
 
-type NamedPromise = Maybe<{ workflow: WorkflowRun; name: string }>;
+type NamedPromise = OptionalFields<{ workflow: WorkflowRun; name: string }>;
 const promiseMessage = ingressMessage<NamedPromise>("Promise");
 const completionMessage = ingressMessage<{
   promise: NamedPromise;
-  value: Payload;
+  value: PayloadMessage;
   failure: string;
 }>("CompletePromiseRequest");
-const resultMessage = ingressMessage<{ value: Payload; failure: FailureMessage }>("PromiseResult");
+const resultMessage = ingressMessage<{ value: PayloadMessage; failure: FailureMessage }>(
+  "PromiseResult",
+);
 const signalMessage = ingressMessage<{
   invocation: NamedInvocation;
   name: string;
-  value: Payload;
+  value: PayloadMessage;
   failure: string;
 }>("SendSignalRequest");
 
 /** Completes a promise, even of a workflow that has not started. */
-export async function completePromise(method: MethodRequest): Promise<UnaryAnswer> {
+export async function completePromise(method: MethodRequest): Promise<UnaryResponse> {
   const { promise, value, failure } = completionMessage.decode(method.received);
   const named = requestOf(promise, method);
   const result = outcomeOf(value, failure, "promise");
   const request = { kind: "complete-promise", ...named, result } as const;
-  const reply = await ask(method, request, "complete");
-  if (reply.kind === "done") return DONE;
+  const reply = await requestPartition(method, request, "complete");
+  if (reply.kind === "done") return EMPTY_OK_RESPONSE;
   throw new IngressError("PROMISE_ALREADY_COMPLETED", "promise was already completed");
 }
 
 /** Returns the result of a promise, or an empty message if it has none yet. */
-export async function peekPromise(method: MethodRequest): Promise<UnaryAnswer> {
+export async function peekPromise(method: MethodRequest): Promise<UnaryResponse> {
   const named = requestOf(promiseMessage.decode(method.received), method);
-  const reply = await ask(method, { kind: "peek-promise", ...named }, "read");
+  const reply = await requestPartition(method, { kind: "peek-promise", ...named }, "read");
   if (reply.kind !== "result") return answer(resultMessage, {});
   const { result } = reply;
   return result.kind === "success"
-    ? answer(resultMessage, { value: packed(result.value, "json") })
+    ? answer(resultMessage, { value: packPayload(result.value, "json") })
     : answer(resultMessage, { failure: failureMessageOf(result.failure) });
 }
 
@@ -79,7 +81,7 @@ function requestOf(
 }
 
 /** Sends a named signal to an invocation, whose handler may wait for it now or later. */
-export async function sendSignal(method: MethodRequest): Promise<UnaryAnswer> {
+export async function sendSignal(method: MethodRequest): Promise<UnaryResponse> {
   const { invocation, name, value, failure } = signalMessage.decode(method.received);
   const invocationId = idOf(invocation, method.request);
   if (!name) throw invalidArgument("name the signal");
@@ -92,6 +94,6 @@ export async function sendSignal(method: MethodRequest): Promise<UnaryAnswer> {
     throw new IngressError("INVOCATION_NOT_STARTED", text);
   }
   const request = { kind: "append-signal", invocationId, signal: name, result } as const;
-  await ask(method, request, "complete");
-  return DONE;
+  await requestPartition(method, request, "complete");
+  return EMPTY_OK_RESPONSE;
 }

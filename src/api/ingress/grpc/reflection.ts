@@ -21,7 +21,7 @@ import {
   type ProtoMethod,
   type ProtoNamespace,
 } from "./descriptors.ts";
-import { fromClients } from "./ingress-message.ts";
+import { clientMessageCodec } from "./ingress-message.ts";
 import { grpcNameOf } from "./method-names.ts";
 import { inputFormOf, outputFormOf, type PayloadForm } from "./payload-form.ts";
 
@@ -31,7 +31,7 @@ const NOT_FOUND = 5;
 const UNIMPLEMENTED = 12;
 
 const findMessage = messagesOf(reflection);
-const requestMessage = fromClients(
+const requestMessage = clientMessageCodec(
   findMessage<ReflectionRequest>("grpc.reflection.v1.ServerReflectionRequest"),
 );
 const responseMessage = findMessage<ReflectionResponse>(

@@ -10,9 +10,9 @@ import { RecordStream } from "#runtime/calls/record-stream";
 import { progressOf, type RefusedRecord } from "#runtime/submit/enter-record";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import type { RouteEnvironment } from "../http/environment.ts";
-import type { Maybe } from "./call-message.ts";
+import type { OptionalFields } from "./call-message.ts";
 import { RecordIntake, type RecordSource } from "./ingested-call.ts";
-import { fromClients } from "./ingress-message.ts";
+import { clientMessageCodec } from "./ingress-message.ts";
 import type { HandlerCall } from "./invoke-handler.ts";
 
 /** Path of its only method. */
@@ -32,25 +32,26 @@ const BAD_REQUEST = 4;
  * The default target for invocations that name none. Each `defaults` message replaces the previous
  * defaults.
  */
-type Defaults = Maybe<{
+type Defaults = OptionalFields<{
   scope: string;
   limitKey: string;
   service: string;
   handler: string;
   key: string;
 }>;
-type Invocation = Defaults & Maybe<{ offset: number; idempotencyKey: string; payload: Uint8Array }>;
-type Request = Maybe<{ start: object; defaults: Defaults; invocation: Uint8Array }>;
-type Problem = Maybe<{ offset: number; kind: number; message: string }>;
-type Response = Maybe<{
+type Invocation = Defaults &
+  OptionalFields<{ offset: number; idempotencyKey: string; payload: Uint8Array }>;
+type Request = OptionalFields<{ start: object; defaults: Defaults; invocation: Uint8Array }>;
+type Problem = OptionalFields<{ offset: number; kind: number; message: string }>;
+type Response = OptionalFields<{
   lastCommitted: number;
-  ack: Maybe<{ incrementBytes: number }>;
+  ack: OptionalFields<{ incrementBytes: number }>;
   error: Problem;
 }>;
 
 const PACKAGE = "dev.restate.ingress.ingestion.v1";
-const requestMessage = fromClients(messageOf<Request>(`${PACKAGE}.IngestRequest`));
-const invocationMessage = fromClients(messageOf<Invocation>(`${PACKAGE}.Invocation`));
+const requestMessage = clientMessageCodec(messageOf<Request>(`${PACKAGE}.IngestRequest`));
+const invocationMessage = clientMessageCodec(messageOf<Invocation>(`${PACKAGE}.Invocation`));
 const responseMessage = messageOf<Response>(`${PACKAGE}.IngestResponse`);
 
 /** Accepts records, and acknowledges them once they are durable. */
@@ -176,7 +177,7 @@ function callOf(
   if (idempotencyKey !== undefined && handlerType === "workflow") {
     throw badRequest("Unexpected idempotency key for the handler type");
   }
-  const mode = { isSend: true, delay: undefined, keyPlace: "key" };
+  const mode = { isSend: true, delay: undefined, keyLocation: "key" };
   return { entry, key, scope, limitKey, idempotencyKey, payload, ...mode, wayIn: "restate-ingest" };
 }
 
@@ -187,12 +188,12 @@ function badRequest(text: string): IngressError {
 const NOT_FOUND: ReadonlySet<ErrorCode> = new Set(["SERVICE_NOT_FOUND", "HANDLER_NOT_FOUND"]);
 
 function problemOf({ offset, code, message }: RefusedRecord): Problem {
-  const place = `for invocation at offset ${offset}`;
+  const location = `for invocation at offset ${offset}`;
   return NOT_FOUND.has(code)
     ? {
         offset,
         kind: TARGET_NOT_FOUND,
-        message: `Invocation target not found ${place}: ${message}`,
+        message: `Invocation target not found ${location}: ${message}`,
       }
-    : { offset, kind: BAD_REQUEST, message: `Bad request ${place}: ${message}` };
+    : { offset, kind: BAD_REQUEST, message: `Bad request ${location}: ${message}` };
 }

@@ -2,8 +2,8 @@
 import type { InvocationId } from "#core/model/index";
 import type { InvocationProgress, ProgressState } from "#runtime/partition/index";
 import { readProgress } from "../http/stage.ts";
-import type { Target } from "./call-message.ts";
-import type { UnaryAnswer } from "./grpc-format.ts";
+import type { TargetMessage } from "./call-message.ts";
+import type { UnaryResponse } from "./grpc-format.ts";
 import { ingressMessage } from "./ingress-message.ts";
 import { answer, type MethodRequest } from "./method.ts";
 import { idOf, invocationMessage, unknownInvocation } from "./named-invocation.ts";
@@ -24,7 +24,7 @@ const statusMessage = ingressMessage<StatusMessage>("InvocationStatus");
 interface StatusMessage {
   readonly invocationId: InvocationId;
   readonly state: number;
-  readonly target: Target;
+  readonly target: TargetMessage;
   readonly createdAt: string;
   readonly nextStartAt: string | undefined;
   readonly attempts: number;
@@ -54,7 +54,7 @@ export async function status({
   request,
   received,
   environment,
-}: MethodRequest): Promise<UnaryAnswer> {
+}: MethodRequest): Promise<UnaryResponse> {
   const id = idOf(invocationMessage.decode(received), request);
   const progress = await readProgress(environment, id);
   if (progress === undefined) throw unknownInvocation(id);

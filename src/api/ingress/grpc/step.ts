@@ -6,7 +6,7 @@ import {
   isNotificationType,
   type JournalEntry,
 } from "#core/model/index";
-import { toldOutcome } from "./outcome.ts";
+import { outcomeFieldsOf } from "./outcome.ts";
 import { formatTime } from "./status.ts";
 
 /** Describes a journal entry, with the field names of the message `Step`. */
@@ -21,6 +21,8 @@ export function stepOf(id: InvocationId, index: number, entry: JournalEntry) {
     name: name === "" ? undefined : name,
     until: untilMs === undefined ? undefined : formatTime(untilMs),
     ...details,
-    ...toldOutcome(failure ? { kind: "failure", failure } : value && { kind: "success", value }),
+    ...outcomeFieldsOf(
+      failure ? { kind: "failure", failure } : value && { kind: "success", value },
+    ),
   };
 }

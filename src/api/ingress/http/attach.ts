@@ -10,7 +10,12 @@ import type { Caller, PartitionReply } from "#runtime/partition/index";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import { refuseRoutingFailure } from "#runtime/submit/routing-failure";
 import type { RouteAnswer, RouteEnvironment } from "./environment.ts";
-import { DEFAULT_FORMAT, failureResponse, type ResultFormat, resultResponse } from "./responses.ts";
+import {
+  DEFAULT_RESULT_FORMAT,
+  failureResponse,
+  type ResultFormat,
+  resultResponse,
+} from "./responses.ts";
 import { answerWithStage } from "./stage.ts";
 
 /**
@@ -26,7 +31,7 @@ export interface ResultSubject {
   readonly handler: { readonly service: string; readonly handler: string } | undefined;
 }
 
-export function subjectOfId(text: string): ResultSubject {
+export function resultSubjectOfId(text: string): ResultSubject {
   const parsed = parseInvocationId(text);
   if (parsed.ok) return { invocationId: parsed.value, handler: undefined };
   throw invalidArgument(`bad invocation id '${text}': ${parsed.error}`);
@@ -36,7 +41,7 @@ export function subjectOfId(text: string): ResultSubject {
  * Derives the invocation id from a workflow key or an idempotency key. The service need not be
  * registered.
  */
-export function subjectOf(named: CallSubject): ResultSubject {
+export function resultSubjectOf(named: CallSubject): ResultSubject {
   const handler = named.kind === "workflow" ? { service: named.workflow, handler: "run" } : named;
   return { invocationId: invocationIdOf(named), handler };
 }
@@ -55,7 +60,7 @@ export function answerWithResult(
   );
 }
 
-interface AnswerFacts {
+interface ResultContext {
   readonly subject: ResultSubject;
   readonly mode: ResultMode;
   readonly handlers: HandlerCache;
@@ -63,11 +68,11 @@ interface AnswerFacts {
 
 function answerOf(
   reply: PartitionReply,
-  { subject, mode, handlers }: AnswerFacts,
+  { subject, mode, handlers }: ResultContext,
 ): IngressResponse {
   switch (reply.kind) {
     case "result":
-      return resultResponse(reply, formatOf(targetOf(reply) ?? subject.handler, handlers));
+      return resultResponse(reply, resultFormatOf(targetOf(reply) ?? subject.handler, handlers));
     case "not-found":
       // Restate formats this error differently for attach and for output, and clients rely on that.
       if (mode === "attach") return failureResponse(subject.invocationId, NOT_FOUND, undefined);
@@ -87,11 +92,14 @@ function targetOf(reply: PartitionReply): ResultSubject["handler"] {
   return reply.kind === "result" ? reply.target : undefined;
 }
 
-export function formatOf(named: ResultSubject["handler"], handlers: HandlerCache): ResultFormat {
-  if (named === undefined) return DEFAULT_FORMAT;
+export function resultFormatOf(
+  named: ResultSubject["handler"],
+  handlers: HandlerCache,
+): ResultFormat {
+  if (named === undefined) return DEFAULT_RESULT_FORMAT;
   const service = handlers.service(named.service);
   const entry = service === undefined ? undefined : handlers.handler(service, named.handler);
-  if (entry === undefined) return DEFAULT_FORMAT;
+  if (entry === undefined) return DEFAULT_RESULT_FORMAT;
   const { setContentTypeIfEmpty } = entry.resolved.output;
   return { contentType: entry.contentType, setContentTypeIfEmpty };
 }

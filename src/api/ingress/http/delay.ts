@@ -10,14 +10,14 @@ const NS_PER_MS = 1_000_000n;
  * Returns the time at which a delayed send is due, in milliseconds since the Unix epoch. Fractions
  * of a millisecond are rounded up, so the send is never early.
  *
- * @param place the part of the request that held the delay, for the error message
+ * @param source the part of the request that held the delay, for the error message
  * @param delay ISO 8601 duration or "friendly" notation
  * @throws IngressError if the delay is malformed or too long
  */
 export function parseExecutionTime(
   delay: string,
   nowMs: number,
-  place = "delay query parameter",
+  source = "delay query parameter",
 ): number {
   try {
     const executionTimeMs = nowMs + parseDelayMs(delay);
@@ -25,7 +25,7 @@ export function parseExecutionTime(
     throw new DurationError("the delay ends after the year 9999");
   } catch (error) {
     if (!(error instanceof DurationError)) throw error;
-    throw invalidArgument(`bad ${place}, must be a ISO8601 duration: ${error.message}`);
+    throw invalidArgument(`bad ${source}, must be a ISO8601 duration: ${error.message}`);
   }
 }
 

@@ -33,7 +33,7 @@ export interface DialInService {
    * response, and the result yields the parts of the request.
    */
   carry(
-    facts: {
+    info: {
       readonly name: string;
       readonly process: string;
       readonly stream: string | undefined;
@@ -43,7 +43,7 @@ export interface DialInService {
   ): AsyncIterable<Uint8Array>;
   /** Receives a piece of a response that the process sends in a separate request. */
   takePiece(
-    facts: { readonly stream: string; readonly number: number },
+    info: { readonly stream: string; readonly number: number },
     parts: AsyncIterator<Uint8Array>,
   ): AsyncIterable<Uint8Array>;
   /** Streams the list of nodes: first the current list, then a new list after every change. */

@@ -11,7 +11,7 @@ import type { RequestPath } from "./request-path.ts";
  * Maximum body size of a read-only request. Anonymous and read-only clients may send such requests,
  * and parsing larger bodies would delay calls.
  */
-export const READ_BYTES_MAX = 1024 * 1024;
+export const READ_REQUEST_BYTES_MAX = 1024 * 1024;
 
 /** A request as the routes see it. */
 export interface IngressRequest extends RequestPath {
@@ -19,13 +19,13 @@ export interface IngressRequest extends RequestPath {
   /** The requested operation. It is undefined until the route is found. */
   operation: Operation | undefined;
   /** The authenticated caller, if the ingress requires tokens. */
-  pass: Pass | undefined;
+  pass: AuthorizedCaller | undefined;
   /** The metric labels of a call or send. The route sets them as soon as it has parsed the path. */
-  call: CallFacts | undefined;
+  call: CallMetricLabels | undefined;
 }
 
 /** The identity under which a request was authorized. */
-export interface Pass {
+export interface AuthorizedCaller {
   readonly identity: Identity;
   /** Forwards a streamed response, which may last for days, for as long as the token is valid. */
   watch(answers: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array>;
@@ -43,7 +43,7 @@ export function credentialsIn(
 }
 
 /** Labels of calls and sends in metrics. */
-export interface CallFacts {
+export interface CallMetricLabels {
   readonly service: string;
   readonly mode: "call" | "send";
 }
@@ -86,7 +86,7 @@ export function readBoundedBody(
 }
 
 function requireSmall(body: Uint8Array): Uint8Array {
-  if (body.length <= READ_BYTES_MAX) return body;
+  if (body.length <= READ_REQUEST_BYTES_MAX) return body;
   throw new IngressError("PAYLOAD_TOO_LARGE", "a request without a payload has at most 1 MiB");
 }
 

@@ -19,7 +19,7 @@ export interface ResultFormat {
  * The format of results whose handler is no longer registered. Handlers that declare no `output`
  * have the same format.
  */
-export const DEFAULT_FORMAT: ResultFormat = {
+export const DEFAULT_RESULT_FORMAT: ResultFormat = {
   contentType: JSON_TYPE,
   setContentTypeIfEmpty: false,
 };
@@ -66,14 +66,14 @@ export function failureResponse(
     ...(metadata === undefined ? {} : { metadata: Object.fromEntries(metadata) }),
     source: "invocation",
   };
-  return { status: statusOf(code), headers, body: jsonBody(body) };
+  return { status: httpStatusOfFailure(code), headers, body: jsonBody(body) };
 }
 
 /**
  * Returns the HTTP status for a failure code. Invalid codes become 500. So do the codes 100 to 199:
  * they are interim statuses, after which a client would keep waiting for the final response.
  */
-export function statusOf(code: number): number {
+export function httpStatusOfFailure(code: number): number {
   const valid = Number.isInteger(code) && code >= CODE_MIN && code <= STATUS_MAX;
   return valid && code >= STATUS_MIN ? code : 500;
 }

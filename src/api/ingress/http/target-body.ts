@@ -1,7 +1,7 @@
 import { decodeText } from "#base/decode-text";
 import { findScopeNameProblem } from "#core/model/scope-name";
 import { invalidArgument } from "#runtime/submit/ingress-error";
-import { type ResultSubject, subjectOf, subjectOfId } from "./attach.ts";
+import { type ResultSubject, resultSubjectOf, resultSubjectOfId } from "./attach.ts";
 
 /**
  * Reads the JSON body of lookup, attach and output; unknown fields are ignored.
@@ -13,14 +13,14 @@ export function parseTargetBody(body: Uint8Array): ResultSubject {
   const target = fields.text("target");
   switch (target) {
     case "invocation":
-      return subjectOfId(fields.text("invocationId"));
+      return resultSubjectOfId(fields.text("invocationId"));
     case "workflow": {
       const workflow = fields.text("workflowName");
       const key = fields.text("workflowKey");
-      return subjectOf({ kind: "workflow", workflow, key, scope: scopeOf(fields) });
+      return resultSubjectOf({ kind: "workflow", workflow, key, scope: scopeOf(fields) });
     }
     case "idempotentInvocation":
-      return subjectOf({
+      return resultSubjectOf({
         kind: "idempotent-request",
         service: fields.text("service"),
         key: fields.optionalText("key"),

@@ -11,7 +11,7 @@ import { mayHaveBody, writeResponseHead } from "./response-encoder.ts";
  * Writes to the connection. Returns false if the caller must wait for the client to read before it
  * writes more.
  */
-export type Write = (part: string | Uint8Array) => boolean;
+export type WriteToConnection = (part: string | Uint8Array) => boolean;
 
 /** Copying a part up to this size is cheaper than three writes. */
 const COPY_BYTES_MAX = 16_384;
@@ -26,8 +26,8 @@ export class AnswerStream implements PartSink {
   readonly #head: RequestHead;
   readonly #client = new AbortController();
   readonly #sent = Promise.withResolvers<void>();
-  #write: Write = () => true;
-  #onRoom: (() => void) | undefined;
+  #write: WriteToConnection = () => true;
+  #onDrain: (() => void) | undefined;
 
   constructor(response: StreamedResponse, head: RequestHead) {
     this.#response = response;
@@ -56,7 +56,7 @@ export class AnswerStream implements PartSink {
    * already sent as probes.
    */
   start(
-    write: Write,
+    write: WriteToConnection,
     {
       close,
       date,
@@ -75,22 +75,22 @@ export class AnswerStream implements PartSink {
   }
 
   send(part: Uint8Array): Promise<void> | undefined {
-    const hasRoom = this.endsConnection ? this.#write(part) : this.#writeChunk(part);
-    if (hasRoom || this.signal.aborted) return undefined;
+    const canWriteMore = this.endsConnection ? this.#write(part) : this.#writeChunk(part);
+    if (canWriteMore || this.signal.aborted) return undefined;
     return new Promise((resolve) => {
-      this.#onRoom = resolve;
+      this.#onDrain = resolve;
     });
   }
 
   /** Called when the socket's write buffer has drained. */
   drained(): void {
-    this.#onRoom?.();
+    this.#onDrain?.();
   }
 
   /** Called when the client has disconnected. */
   abort(): void {
     this.#client.abort();
-    this.#onRoom?.();
+    this.#onDrain?.();
     this.#sent.resolve();
   }
 
@@ -98,9 +98,9 @@ export class AnswerStream implements PartSink {
     const size = `${part.length.toString(16)}\r\n`;
     if (part.length > COPY_BYTES_MAX) {
       this.#write(size);
-      const hasRoom = this.#write(part);
+      const canWriteMore = this.#write(part);
       this.#write("\r\n");
-      return hasRoom;
+      return canWriteMore;
     }
     const chunk = Buffer.allocUnsafe(size.length + part.length + LINE_END.length);
     chunk.set(part, chunk.write(size, "latin1"));

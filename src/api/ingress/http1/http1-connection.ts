@@ -28,7 +28,7 @@ import { RequestParser, type RequestParserEvents } from "./request-parser.ts";
 import { mayHaveBody, writeResponseHead } from "./response-encoder.ts";
 
 export interface ConnectionHost {
-  readonly facts: ConnectionInfo;
+  readonly connectionInfo: ConnectionInfo;
   readonly onExchange: ExchangeHandler;
   readonly bodies: BodyLimits;
   readonly answers: ByteBudget;
@@ -127,8 +127,8 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     socket.on("close", () => this.#onClose());
   }
 
-  get facts(): ConnectionInfo {
-    return this.#host.facts;
+  get connectionInfo(): ConnectionInfo {
+    return this.#host.connectionInfo;
   }
 
   /** The sweep count at which the current wait began. */
@@ -186,7 +186,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
   }
 
   /** Closes an idle connection immediately, to free its slot for a new connection. */
-  yieldPlace(): void {
+  closeIdle(): void {
     this.#socket.destroySoon();
   }
 

@@ -11,7 +11,7 @@ import { AnswerStream } from "./answer-stream.ts";
 import type { RequestHead } from "./request-head.ts";
 
 export interface ExchangeOwner {
-  readonly facts: ConnectionInfo;
+  readonly connectionInfo: ConnectionInfo;
   /**
    * Called when a route needs a body that has not arrived. The client may be waiting for `100
    * Continue`.
@@ -55,7 +55,7 @@ export class Http1Exchange extends Abandonable implements ServerExchange {
   }
 
   get connection(): ConnectionInfo {
-    return this.#owner.facts;
+    return this.#owner.connectionInfo;
   }
 
   get response(): IngressResponse | undefined {

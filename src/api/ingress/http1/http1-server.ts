@@ -69,14 +69,14 @@ export class Http1Server implements ConnectionServer {
       .filter(({ waitReason }) => waitReason === "request")
       .map((connection) => ({
         idleMs: (this.#sweepCount - connection.since) * sweepMs,
-        close: () => connection.yieldPlace(),
+        close: () => connection.closeIdle(),
       }));
   }
 
-  accept(socket: Socket, first: Buffer, facts: ConnectionInfo): void {
+  accept(socket: Socket, first: Buffer, connectionInfo: ConnectionInfo): void {
     const { onExchange, bodies, answers } = this.#options;
     const connection = new Http1Connection(socket, {
-      facts,
+      connectionInfo,
       onExchange,
       bodies,
       answers,

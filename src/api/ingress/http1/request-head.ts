@@ -43,7 +43,7 @@ interface HeaderLines {
  * A connection's cache of its last header lines. Most clients send the same lines with every
  * request.
  */
-export interface LastLines {
+export interface HeaderLinesCache {
   lines: HeaderLines | undefined;
 }
 
@@ -79,7 +79,7 @@ export function parseRequestHead(
   buffer: Buffer,
   start: number,
   end: number,
-  last: LastLines,
+  last: HeaderLinesCache,
 ): RequestHead {
   if (!isClean(buffer, start, end)) throw malformed("Control character in the head");
   const text = buffer.toString("latin1", start, end);

@@ -9,7 +9,7 @@
  * line is split over two reads.
  */
 import { FramingError, malformed } from "./framing-error.ts";
-import { type LastLines, parseRequestHead, type RequestHead } from "./request-head.ts";
+import { type HeaderLinesCache, parseRequestHead, type RequestHead } from "./request-head.ts";
 
 /** Receives the parser's events, in the order of the input. */
 export interface RequestParserEvents {
@@ -61,7 +61,7 @@ const EMPTY = Buffer.alloc(0);
 
 export class RequestParser {
   readonly #events: RequestParserEvents;
-  readonly #last: LastLines = { lines: undefined };
+  readonly #last: HeaderLinesCache = { lines: undefined };
   #state: State = "head";
   #paused = false;
   /** Received bytes. The unparsed part starts at `#offset`. */

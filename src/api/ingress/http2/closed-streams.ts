@@ -31,28 +31,28 @@ export type ClosedStream =
 
 /** A ring of slots, indexed by stream id, that records how the most recent streams ended. */
 export class ClosedStreams {
-  readonly #places = new Uint32Array(REMEMBERED);
+  readonly #slots = new Uint32Array(REMEMBERED);
 
   /**
    * Records how a stream ended. A long-lived stream does not overwrite the slot of a newer stream.
    */
   add(streamId: number, how: StreamEnd): void {
-    const place = placeOf(streamId);
+    const slot = slotOf(streamId);
     const base = baseOf(streamId);
-    if ((this.#places[place] as number) < base + ENDS.length) {
-      this.#places[place] = base + ENDS.indexOf(how);
+    if ((this.#slots[slot] as number) < base + ENDS.length) {
+      this.#slots[slot] = base + ENDS.indexOf(how);
     }
   }
 
   find(streamId: number): ClosedStream {
-    const found = this.#places[placeOf(streamId)] as number;
+    const found = this.#slots[slotOf(streamId)] as number;
     const base = baseOf(streamId);
     if (found >= base + ENDS.length) return "forgotten";
     return ENDS[found - base] ?? "unused";
   }
 }
 
-function placeOf(streamId: number): number {
+function slotOf(streamId: number): number {
   return (streamId >>> 1) & (REMEMBERED - 1);
 }
 

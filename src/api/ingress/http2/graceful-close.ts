@@ -47,8 +47,8 @@ export class GracefulClose {
     if (this.#step !== "none") return;
     this.#step = "answering";
     if (this.#owner.isWorking) return;
-    if (hasServed) this.#ask();
-    else this.#after(FIRST_REQUEST_MS, () => this.#ask());
+    if (hasServed) this.#probe();
+    else this.#after(FIRST_REQUEST_MS, () => this.#probe());
   }
 
   /** Called when a request arrives. `isAlone` is false if other requests are in progress. */
@@ -89,7 +89,7 @@ export class GracefulClose {
     return this.#lastStreamId;
   }
 
-  #ask(): void {
+  #probe(): void {
     this.#step = "asked";
     this.#sendPing();
   }

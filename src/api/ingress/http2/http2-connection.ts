@@ -76,7 +76,7 @@ const PING_BYTES = 8;
 const READING_MS = 5_000;
 
 /** Timeouts for waits on the client, in milliseconds. */
-export interface Http2Waits {
+export interface Http2Timeouts {
   /** A connection without streams is closed gracefully after this time. */
   readonly idleMs: number;
   /** A request whose body stops arriving for this long gets a 408. */
@@ -94,7 +94,7 @@ export interface Http2Host {
   readonly fields: ResponseFields;
   readonly date: DateHeader;
   readonly concurrentStreamsMax: number;
-  readonly waits: Http2Waits;
+  readonly waits: Http2Timeouts;
   readonly nowMs: () => number;
   readonly onClosed: (connection: Http2Connection) => void;
 }
@@ -106,7 +106,7 @@ export interface Http2Host {
 export class Http2Connection
   implements FrameEvents<RequestHead>, SocketWriterOwner, GracefulCloseOwner
 {
-  readonly facts: ConnectionInfo;
+  readonly connectionInfo: ConnectionInfo;
   readonly #host: Http2Host;
   readonly #socket: Socket;
   readonly #receiver: FrameReceiver<RequestHead>;
@@ -137,9 +137,9 @@ export class Http2Connection
   #sentBytes = 0;
   #stuckSinceMs: number;
 
-  constructor(socket: Socket, facts: ConnectionInfo, host: Http2Host) {
+  constructor(socket: Socket, connectionInfo: ConnectionInfo, host: Http2Host) {
     this.#socket = socket;
-    this.facts = facts;
+    this.connectionInfo = connectionInfo;
     this.#host = host;
     this.#idleSinceMs = host.nowMs();
     this.#stuckSinceMs = this.#idleSinceMs;
@@ -239,7 +239,7 @@ export class Http2Connection
   }
 
   /** Closes an idle connection immediately, to free its slot for a new connection. */
-  yieldPlace(): void {
+  closeIdle(): void {
     this.#close(HTTP2_ERROR.NO_ERROR);
     this.#socket.destroySoon();
   }
@@ -266,7 +266,8 @@ export class Http2Connection
       const { wait } = exchange;
       if (wait === undefined) continue;
       const waitedMs = nowMs - wait.sinceMs;
-      if (wait.kind === "drain" && waitedMs > drainMs) this.violate(exchange, HTTP2_ERROR.CANCEL);
+      if (wait.kind === "drain" && waitedMs > drainMs)
+        this.resetStream(exchange, HTTP2_ERROR.CANCEL);
       if (wait.kind === "body" && waitedMs > waits.bodyMs) exchange.respond(TIMED_OUT);
     }
   }
@@ -284,7 +285,7 @@ export class Http2Connection
       const head = fields.head(response, { date: date.text, bodyLength });
       this.#sendFields(exchange, head);
     } catch (error) {
-      this.violate(exchange, HTTP2_ERROR.INTERNAL_ERROR);
+      this.resetStream(exchange, HTTP2_ERROR.INTERNAL_ERROR);
       throw error;
     }
     this.#receiver.guard.earn(FRAMES_PER_ANSWER);
@@ -307,11 +308,11 @@ export class Http2Connection
   }
 
   /** Body bytes that may be written now, over all streams. */
-  sendRoomBytes(): number {
+  sendCapacityBytes(): number {
     return Math.min(this.#sendWindow, this.#writer.capacityBytes);
   }
 
-  /** Writes one DATA frame. The exchange must stay within `sendRoomBytes` and its own window. */
+  /** Writes one DATA frame. The exchange must stay within `sendCapacityBytes` and its own window. */
   sendData(exchange: Http2Exchange, range: ByteRange): void {
     const bytes = range.end - range.start;
     this.#sendWindow -= bytes;
@@ -347,7 +348,7 @@ export class Http2Connection
   }
 
   /** Resets a stream. */
-  violate(exchange: Http2Exchange, http2Code: number): void {
+  resetStream(exchange: Http2Exchange, http2Code: number): void {
     this.#reset(exchange.id, http2Code);
     this.#remove(exchange, "reset");
   }
@@ -383,7 +384,7 @@ export class Http2Connection
     if (open !== undefined) {
       const areTrailers = endStream && head.method === "" && head.fault === undefined;
       if (areTrailers || open.isRequestEnded) open.receiveEnd();
-      else this.violate(open, HTTP2_ERROR.PROTOCOL_ERROR);
+      else this.resetStream(open, HTTP2_ERROR.PROTOCOL_ERROR);
     } else if (streamId <= this.#lastStreamId) {
       this.#onLateFrame(streamId, endStream);
     } else {
@@ -454,7 +455,7 @@ export class Http2Connection
 
   onStreamFault(streamId: number, http2Code: number): void {
     const exchange = this.#streams.get(streamId);
-    if (exchange !== undefined) this.violate(exchange, http2Code);
+    if (exchange !== undefined) this.resetStream(exchange, http2Code);
   }
 
   onSettings({ initialWindowBytes }: PeerSettings): void {
@@ -494,7 +495,8 @@ export class Http2Connection
     const exchange = this.#streams.get(streamId);
     if (exchange === undefined) return;
     exchange.sendWindow += increment;
-    if (exchange.sendWindow > UINT31_MAX) this.violate(exchange, HTTP2_ERROR.FLOW_CONTROL_ERROR);
+    if (exchange.sendWindow > UINT31_MAX)
+      this.resetStream(exchange, HTTP2_ERROR.FLOW_CONTROL_ERROR);
     else exchange.pump();
   }
 
@@ -515,7 +517,7 @@ export class Http2Connection
   // --- the socket -------------------------------------------------------------------------------
 
   #sendWaiting(): void {
-    this.#waiting.release(() => this.sendRoomBytes() > 0);
+    this.#waiting.release(() => this.sendCapacityBytes() > 0);
   }
 
   onWritten(): void {

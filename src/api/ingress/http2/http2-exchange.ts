@@ -61,7 +61,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
   #waitingOffset = 0;
   #endsWithWaiting = false;
   #trailers: readonly string[] = NO_TRAILERS;
-  #onRoom: (() => void) | undefined;
+  #onDrain: (() => void) | undefined;
   /** This stream's share of the budget for responses that clients have not read yet. */
   #unreadBytes = 0;
   #client: AbortController | undefined;
@@ -96,7 +96,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
   }
 
   get connection(): ConnectionInfo {
-    return this.#owner.facts;
+    return this.#owner.connectionInfo;
   }
 
   /** True once the stream is closed in both directions. */
@@ -141,17 +141,17 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
   /** A DATA frame arrived; `chunk` is valid only during the call. */
   receiveData(chunk: Buffer, flowBytes: number): void {
     if (this.#isRequestEnded) {
-      this.#owner.violate(this, HTTP2_ERROR.STREAM_CLOSED);
+      this.#owner.resetStream(this, HTTP2_ERROR.STREAM_CLOSED);
       return;
     }
     this.#receiveWindow -= flowBytes;
     if (this.#receiveWindow < 0) {
-      this.#owner.violate(this, HTTP2_ERROR.FLOW_CONTROL_ERROR);
+      this.#owner.resetStream(this, HTTP2_ERROR.FLOW_CONTROL_ERROR);
       return;
     }
     this.#receivedBytes += chunk.length;
     if (this.#receivedBytes > (this.contentLength ?? Number.POSITIVE_INFINITY)) {
-      this.#owner.violate(this, HTTP2_ERROR.PROTOCOL_ERROR);
+      this.#owner.resetStream(this, HTTP2_ERROR.PROTOCOL_ERROR);
       return;
     }
     if (chunk.length > 0) {
@@ -171,12 +171,12 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
   /** Called when the client has sent its whole request. */
   receiveEnd(): void {
     if (this.#isRequestEnded) {
-      this.#owner.violate(this, HTTP2_ERROR.STREAM_CLOSED);
+      this.#owner.resetStream(this, HTTP2_ERROR.STREAM_CLOSED);
       return;
     }
     this.#isRequestEnded = true;
     if (this.#receivedBytes === (this.contentLength ?? this.#receivedBytes)) this.#body.end();
-    else this.#owner.violate(this, HTTP2_ERROR.PROTOCOL_ERROR);
+    else this.#owner.resetStream(this, HTTP2_ERROR.PROTOCOL_ERROR);
   }
 
   // --- the response -----------------------------------------------------------------------------
@@ -200,7 +200,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
       this.#end();
     } catch (error) {
       // Reset the stream, so that the client cannot mistake a partial response for a complete one.
-      if (!this.#isOver) this.#owner.violate(this, HTTP2_ERROR.INTERNAL_ERROR);
+      if (!this.#isOver) this.#owner.resetStream(this, HTTP2_ERROR.INTERNAL_ERROR);
       throw error;
     }
   }
@@ -213,7 +213,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
     this.#write(part, false);
     if (this.#waiting.length === 0 || this.#isOver) return undefined;
     return new Promise((resolve) => {
-      this.#onRoom = resolve;
+      this.#onDrain = resolve;
     });
   }
 
@@ -223,8 +223,8 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
     if (waiting.length === 0) return;
     while (this.#waitingOffset < waiting.length) {
       const start = this.#waitingOffset;
-      const roomBytes = Math.min(this.sendWindow, this.#owner.sendRoomBytes());
-      const bytes = Math.min(waiting.length - start, roomBytes, FRAME_PAYLOAD_BYTES_MAX);
+      const capacityBytes = Math.min(this.sendWindow, this.#owner.sendCapacityBytes());
+      const bytes = Math.min(waiting.length - start, capacityBytes, FRAME_PAYLOAD_BYTES_MAX);
       if (bytes <= 0) {
         this.#wait();
         return;
@@ -235,7 +235,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
     this.#waiting = EMPTY_BODY;
     this.#countUnread(0);
     if (this.#endsWithWaiting) this.#end();
-    this.#onRoom?.();
+    this.#onDrain?.();
   }
 
   /** Frees the stream's resources, however it ended. */
@@ -245,7 +245,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
     this.#countUnread(0);
     this.#body.discard();
     this.#client?.abort();
-    this.#onRoom?.();
+    this.#onDrain?.();
     if (!this.#isAnswered) this.abandon();
   }
 

@@ -7,7 +7,7 @@ import type { IdleConnection } from "#platform/listener/idle-connection";
 import type { ExchangeHandler, IngressResponse } from "#platform/listener/server-exchange";
 import type { BodyLimits } from "../transport/body-collector.ts";
 import { DateHeader } from "../transport/date-header.ts";
-import { Http2Connection, type Http2Host, type Http2Waits } from "./http2-connection.ts";
+import { Http2Connection, type Http2Host, type Http2Timeouts } from "./http2-connection.ts";
 import { ResponseFields } from "./response-fields.ts";
 
 export interface Http2ServerOptions {
@@ -16,7 +16,7 @@ export interface Http2ServerOptions {
   readonly answers: ByteBudget;
   readonly concurrentStreamsMax: number;
   readonly clock: Clock;
-  readonly waits?: Partial<Http2Waits>;
+  readonly waits?: Partial<Http2Timeouts>;
 }
 
 /**
@@ -24,7 +24,12 @@ export interface Http2ServerOptions {
  *
  * The idle timeout is long, because closing an idle connection races with the next request on it.
  */
-const WAITS: Http2Waits = { idleMs: 3_600_000, bodyMs: 60_000, drainMs: 300_000, stallMs: 10_000 };
+const DEFAULT_TIMEOUTS: Http2Timeouts = {
+  idleMs: 3_600_000,
+  bodyMs: 60_000,
+  drainMs: 300_000,
+  stallMs: 10_000,
+};
 const SWEEP_INTERVAL_MS = 1_000;
 
 /** HTTP/2 with prior knowledge on plain sockets. */
@@ -39,7 +44,7 @@ export class Http2Server implements ConnectionServer {
       ...options,
       fields: new ResponseFields(),
       date: new DateHeader(clock),
-      waits: { ...WAITS, ...waits },
+      waits: { ...DEFAULT_TIMEOUTS, ...waits },
       nowMs: () => performance.now(),
       onClosed: (connection) => this.#remove(connection),
     };
@@ -54,12 +59,12 @@ export class Http2Server implements ConnectionServer {
     return [...this.#connections].flatMap((connection) => {
       const { idleSinceMs } = connection;
       if (idleSinceMs === undefined) return [];
-      return [{ idleMs: nowMs - idleSinceMs, close: () => connection.yieldPlace() }];
+      return [{ idleMs: nowMs - idleSinceMs, close: () => connection.closeIdle() }];
     });
   }
 
-  accept(socket: Socket, first: Buffer, facts: ConnectionInfo): void {
-    const connection = new Http2Connection(socket, facts, this.#host);
+  accept(socket: Socket, first: Buffer, connectionInfo: ConnectionInfo): void {
+    const connection = new Http2Connection(socket, connectionInfo, this.#host);
     this.#connections.add(connection);
     this.#sweeper ??= this.#startSweeper();
     connection.start(first);

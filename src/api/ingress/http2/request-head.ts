@@ -6,7 +6,7 @@ import {
   INVALID_FIELD_VALUE,
   VALID_FIELD_NAME,
 } from "#platform/http2/head-decoder";
-import { tidyFields } from "../transport/request-fields.ts";
+import { normalizeHeaderFields } from "../transport/request-fields.ts";
 
 /**
  * A decoded header block: the head of a request, or trailers. Requests with equal blocks share one
@@ -43,7 +43,7 @@ function toHead(pairs: readonly string[] | undefined): RequestHead {
   const pseudo: PseudoFields = { method: "", path: "", scheme: "", authority: undefined };
   const start = readPseudoFields(pairs, pseudo);
   if (typeof start === "string") return { ...EMPTY, fault: start };
-  const headers = tidyFields(pairs.slice(start));
+  const headers = normalizeHeaderFields(pairs.slice(start));
   const fault = faultOf(headers) ?? (start === 0 ? undefined : requestFault(pseudo));
   if (fault !== undefined) return { ...EMPTY, fault };
   const length = lengthOf(headers);

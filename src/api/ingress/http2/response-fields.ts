@@ -2,7 +2,7 @@ import { FieldWriter } from "#platform/http2/field-writer";
 
 /** Indexes into the HPACK static table (RFC 7541, appendix A). */
 const STATUS_NAME = 8;
-const STATUS_PLACES: ReadonlyMap<number, number> = new Map([
+const STATUS_INDEXES: ReadonlyMap<number, number> = new Map([
   [200, 8],
   [204, 9],
   [206, 10],
@@ -51,9 +51,9 @@ export class ResponseFields {
 
   #start(status: number): void {
     this.#writer.start();
-    const place = STATUS_PLACES.get(status);
-    if (place === undefined) this.#writer.writeValue(STATUS_NAME, String(status));
-    else this.#writer.writeIndexed(place);
+    const index = STATUS_INDEXES.get(status);
+    if (index === undefined) this.#writer.writeValue(STATUS_NAME, String(status));
+    else this.#writer.writeIndexed(index);
   }
 
   #writeAll(headers: readonly string[]): void {

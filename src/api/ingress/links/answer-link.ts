@@ -19,8 +19,8 @@ import { IngressError, methodNotAllowed, notFound } from "#runtime/submit/ingres
 import { refuseRoutingFailure } from "#runtime/submit/routing-failure";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import type { LinkGrant } from "#security/signing/grant";
-import { describeEnd } from "../admit-request.ts";
-import { formatOf } from "../http/attach.ts";
+import { auditEndOf } from "../admit-request.ts";
+import { resultFormatOf } from "../http/attach.ts";
 import type { LinkServices, RouteAnswer, RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
 import { doneAnswer, openAnswer, refusalAnswer, resultAnswer } from "./link-answers.ts";
@@ -39,7 +39,7 @@ const PAUSES_MS = [100, 400, 1_000, 1_500];
 const HOLDER = { name: "a signed link", proof: "token", roles: [] } as const;
 
 /** One request for a link whose token has been verified. */
-interface Use {
+interface VerifiedLinkRequest {
   readonly request: IngressRequest;
   readonly environment: RouteEnvironment;
   readonly links: LinkServices;
@@ -84,14 +84,15 @@ async function useLink(
   const use = { request, environment, links, grant, subject, wantsPage };
   const operation = operationOf(use);
   request.operation = operation;
-  const work = () => (isResult ? readResult(use) : method === "POST" ? complete(use) : look(use));
+  const work = () =>
+    isResult ? readResult(use) : method === "POST" ? complete(use) : showLink(use);
   if (audit === undefined) return await work();
-  const facts = { target: await nameOfTarget(use), details: { link: grant.action } };
-  const event = { operation, identity: HOLDER, address: connection.remoteAddress, ...facts };
-  return await audit.record(event, work, describeEnd);
+  const linkStatus = { target: await nameOfTarget(use), details: { link: grant.action } };
+  const event = { operation, identity: HOLDER, address: connection.remoteAddress, ...linkStatus };
+  return await audit.record(event, work, auditEndOf);
 }
 
-function operationOf({ request, grant, subject }: Use): Operation {
+function operationOf({ request, grant, subject }: VerifiedLinkRequest): Operation {
   if (grant.action === "result") return INGRESS_OPERATIONS.output;
   if (request.exchange.method !== "POST") return INGRESS_OPERATIONS.status;
   const { complete_awakeable, complete_promise } = INGRESS_OPERATIONS;
@@ -120,7 +121,11 @@ async function requireGrant(request: IngressRequest, links: LinkServices): Promi
  * Returns the link's target for the audit log. A short link has only its workflow's id, so the
  * partition supplies the names.
  */
-async function nameOfTarget({ links, grant: { target }, subject }: Use): Promise<string> {
+async function nameOfTarget({
+  links,
+  grant: { target },
+  subject,
+}: VerifiedLinkRequest): Promise<string> {
   if (!("invocationId" in target && target.isWorkflow)) return nameOfLink(target);
   // Ignore a failure here: handling the request hits the same failure, and reports it.
   const found = await links.inspect(subject).catch(() => undefined);
@@ -131,19 +136,19 @@ async function nameOfTarget({ links, grant: { target }, subject }: Use): Promise
 
 /** @throws IngressError unless the invocation of the link exists, and can be read */
 async function inspect(
-  { environment, links, grant, subject }: Use,
+  { environment, links, grant, subject }: VerifiedLinkRequest,
   more: Pick<LinkRequest, "madeAtMs" | "digest">,
 ): Promise<LinkStatus> {
-  const facts = await links
+  const linkStatus = await links
     .inspect({ ...subject, ...more })
     .catch((error: unknown) => refuseRoutingFailure(error, "read"));
-  const { state, createdAtMs = 0, scope } = facts;
+  const { state, createdAtMs = 0, scope } = linkStatus;
   if (grant.within !== undefined && grant.within !== (scope ?? "")) throw unknown();
   const lost = scope === undefined ? undefined : environment.problemOfScope?.(scope);
   if (lost !== undefined) throw new IngressError(lost.code, lost.message);
   // A later invocation can have the same id, if it has the same workflow key or idempotency key.
   if (state === "unknown" || createdAtMs > grant.madeAtMs + SKEW_MS) throw unknown();
-  return facts;
+  return linkStatus;
 }
 
 function requireOpen({ state, endedWait }: LinkStatus): void {
@@ -154,26 +159,26 @@ function requireOpen({ state, endedWait }: LinkStatus): void {
   throw new IngressError("PROMISE_NOT_AWAITED", text);
 }
 
-async function look(use: Use): Promise<IngressResponse> {
+async function showLink(use: VerifiedLinkRequest): Promise<IngressResponse> {
   requireOpen(await inspect(use, { madeAtMs: use.grant.madeAtMs }));
   return openAnswer(use.grant, use.wantsPage);
 }
 
-async function complete(use: Use): Promise<IngressResponse> {
+async function complete(use: VerifiedLinkRequest): Promise<IngressResponse> {
   const { request, grant } = use;
   const { fixed } = grant;
   const content =
     fixed === undefined ? await readLinkBody(request.exchange, grant) : Buffer.from(fixed);
   const result = resultOf(grant, content);
   const digest = digestOfResult(result);
-  const facts = await inspectPatiently(use, digest);
-  if (facts.isRepeat) return doneAnswer(grant, use.wantsPage);
-  requireOpen(facts);
-  if (facts.endedWait === "busy") {
+  const linkStatus = await inspectWithRetries(use, digest);
+  if (linkStatus.isRepeat) return doneAnswer(grant, use.wantsPage);
+  requireOpen(linkStatus);
+  if (linkStatus.endedWait === "busy") {
     const text = "The handler does not wait for this link at the moment. Try again";
     throw new IngressError("HANDLER_BUSY", text, ["retry-after", "5"]);
   }
-  const reply = await submit(use, facts, result);
+  const reply = await submit(use, linkStatus, result);
   // If two requests race, the partition accepts the first. The second also succeeds if it has the
   // same result.
   if (reply.kind === "done" || (await inspect(use, { digest })).isRepeat) {
@@ -186,17 +191,21 @@ async function complete(use: Use): Promise<IngressResponse> {
  * Inspects the link, and retries briefly if the handler is not waiting on it. A handler that sends
  * a reminder after a timeout waits again a moment later.
  */
-async function inspectPatiently(use: Use, digest: string): Promise<LinkStatus> {
-  const asked = { madeAtMs: use.grant.madeAtMs, digest };
+async function inspectWithRetries(use: VerifiedLinkRequest, digest: string): Promise<LinkStatus> {
+  const query = { madeAtMs: use.grant.madeAtMs, digest };
   for (const pauseMs of PAUSES_MS) {
-    const facts = await inspect(use, asked);
-    if (facts.state !== "open" || facts.endedWait === undefined) return facts;
+    const linkStatus = await inspect(use, query);
+    if (linkStatus.state !== "open" || linkStatus.endedWait === undefined) return linkStatus;
     await use.links.pause(pauseMs);
   }
-  return inspect(use, asked);
+  return inspect(use, query);
 }
 
-function submit({ environment, grant, subject }: Use, facts: LinkStatus, result: InvocationResult) {
+function submit(
+  { environment, grant, subject }: VerifiedLinkRequest,
+  linkStatus: LinkStatus,
+  result: InvocationResult,
+) {
   const { invocationId, signal = 0, promise } = subject;
   const common = { invocationId, result, ifOpen: true };
   const command =
@@ -205,7 +214,7 @@ function submit({ environment, grant, subject }: Use, facts: LinkStatus, result:
       : ({
           kind: "complete-promise",
           ...common,
-          instance: workflowOf(grant, facts),
+          instance: workflowOf(grant, linkStatus),
           promise,
         } as const);
   return environment.partitions
@@ -225,7 +234,7 @@ function resultOf({ action }: LinkGrant, content: Uint8Array): InvocationResult 
   return { kind: "failure", failure: failureOf(REJECTED_CODE, Buffer.from(content).toString()) };
 }
 
-async function readResult(use: Use): Promise<IngressResponse> {
+async function readResult(use: VerifiedLinkRequest): Promise<IngressResponse> {
   const { partitions, handlers } = use.environment;
   const { invocationId } = use.subject;
   await inspect(use, {});
@@ -236,7 +245,11 @@ async function readResult(use: Use): Promise<IngressResponse> {
     throw new IngressError("INVOCATION_NOT_READY", "The invocation has not ended yet");
   }
   if (reply.kind !== "result") throw unknown();
-  return resultAnswer(reply.result, formatOf(reply.target, handlers).contentType, use.wantsPage);
+  return resultAnswer(
+    reply.result,
+    resultFormatOf(reply.target, handlers).contentType,
+    use.wantsPage,
+  );
 }
 
 function answered(): IngressError {

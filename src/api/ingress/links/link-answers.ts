@@ -4,7 +4,7 @@ import { hideSignedTokens, type InvocationResult } from "#core/model/index";
 import type { IngressResponse } from "#platform/listener/server-exchange";
 import type { IngressError } from "#runtime/submit/ingress-error";
 import type { LinkGrant } from "#security/signing/grant";
-import { jsonResponse, statusOf } from "../http/responses.ts";
+import { httpStatusOfFailure, jsonResponse } from "../http/responses.ts";
 import { PRIVATE_HEADERS, pageResponse } from "./link-page.ts";
 
 const INERT_POLICY = "default-src 'none'; frame-ancestors 'none'; sandbox";
@@ -84,7 +84,7 @@ export function resultAnswer(
     const { code } = result.failure;
     const message = hideSignedTokens(result.failure.message);
     // A handler may choose any code, and some statuses would pass for success.
-    const status = code >= 400 ? statusOf(code) : 500;
+    const status = code >= 400 ? httpStatusOfFailure(code) : 500;
     if (wantsPage) return pageResponse(status, { heading: "This has failed", text: message });
     const source = "invocation";
     return json(status, { code, message, source }, ["x-restate-error-source", source]);

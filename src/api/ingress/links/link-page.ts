@@ -2,7 +2,7 @@
 import { hash } from "node:crypto";
 import type { IngressResponse } from "#platform/listener/server-exchange";
 
-export interface Page {
+export interface LinkPage {
   readonly heading: string;
   readonly text: string;
   /** The label of a button that posts to the address of the page. */
@@ -42,7 +42,7 @@ const POLICY =
 
 export function pageResponse(
   status: number,
-  { heading, text, button, note }: Page,
+  { heading, text, button, note }: LinkPage,
   more: readonly string[] = [],
 ): IngressResponse {
   const lines = [

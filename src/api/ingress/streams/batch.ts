@@ -10,7 +10,7 @@ const DATA_EVENT = Buffer.from("event: data\ndata:");
 export const CLOSED_MARK = "_closed";
 
 /** Whether server-sent events carry the messages of a stream as base64. */
-export function isBinary(contentType: string): boolean {
+export function isBinaryStream(contentType: string): boolean {
   return !isJsonStream(contentType) && !isTextStream(contentType);
 }
 
@@ -18,7 +18,7 @@ export function isBinary(contentType: string): boolean {
  * A page of a stream, encoded for readers. It is encoded only once, however many readers receive
  * it.
  */
-export class Batch {
+export class StreamBatch {
   readonly page: StreamPage;
   #body: Buffer | undefined;
   #events: Buffer | undefined;
@@ -43,11 +43,11 @@ export class Batch {
     const { chunks, next, isUpToDate, isAtEnd } = this.page;
     const offset = formatOffset(next);
     const state = isAtEnd ? '"streamClosed":true' : `"streamCursor":"${cursor}"`;
-    const facts = `"streamNextOffset":"${offset}",${state}${isUpToDate ? ',"upToDate":true' : ""}`;
+    const controlFields = `"streamNextOffset":"${offset}",${state}${isUpToDate ? ',"upToDate":true' : ""}`;
     const id = `\nid:${offset}\n\n`;
     let controlEnd = chunks.length === 0 ? id : "\n\n";
     if (isAtEnd) controlEnd = `\nid:${offset}${CLOSED_MARK}\n\n`;
-    const control = `event: control\ndata:{${facts}}${controlEnd}`;
+    const control = `event: control\ndata:{${controlFields}}${controlEnd}`;
     this.#cursor = cursor;
     this.#events =
       chunks.length === 0
@@ -59,7 +59,7 @@ export class Batch {
   /**
    * Returns the part of the batch after an offset, or undefined if the offset is not in this batch.
    */
-  after(from: StreamOffset): Batch | undefined {
+  after(from: StreamOffset): StreamBatch | undefined {
     const { page } = this;
     if (from.position === page.from.position) return this;
     const isLast = from.position === page.next.position;
@@ -68,7 +68,7 @@ export class Batch {
       : page.chunks.findIndex(({ after }) => after === from.hash) + 1;
     if (start === 0 && !isLast) return undefined;
     const lead = isTextStream(page.contentType) ? this.#unfinishedAt(start) : undefined;
-    return new Batch({ ...page, from, lead, chunks: page.chunks.slice(start) });
+    return new StreamBatch({ ...page, from, lead, chunks: page.chunks.slice(start) });
   }
 
   /**
@@ -98,7 +98,7 @@ export class Batch {
   #data(): Uint8Array[] {
     const { contentType, chunks, lead = EMPTY_BODY, isAtEnd } = this.page;
     if (isJsonStream(contentType)) return this.#parts();
-    if (isBinary(contentType)) return [Buffer.from(this.body.toString("base64"), "latin1")];
+    if (isBinaryStream(contentType)) return [Buffer.from(this.body.toString("base64"), "latin1")];
     // Readers decode each event separately, so a split character is sent with the append that
     // completes it.
     const text = Buffer.concat([lead, this.body]);

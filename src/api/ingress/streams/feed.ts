@@ -2,14 +2,14 @@ import { sleep } from "#async/sleep";
 import type { StreamOffset } from "#core/model/index";
 import type { StreamRead } from "#runtime/streams/stream-service";
 import { IngressError } from "#runtime/submit/ingress-error";
-import { Batch } from "./batch.ts";
+import { StreamBatch } from "./batch.ts";
 import type { StreamOptions } from "./stream-options.ts";
 
 /**
  * Identifies what a feed follows: one incarnation of a stream (`born` is the log index of its
  * creation), in one view.
  */
-export interface Followed extends Pick<StreamRead, "address" | "view"> {
+export interface FollowedStream extends Pick<StreamRead, "address" | "view"> {
   readonly born: number;
   readonly ttlMs: number | undefined;
 }
@@ -18,9 +18,9 @@ export interface Followed extends Pick<StreamRead, "address" | "view"> {
  * A reader that is up to date and waits for an append. The feed calls exactly one of its methods,
  * once.
  */
-export interface Waiter {
+export interface FeedWaiter {
   readonly offset: StreamOffset;
-  take(batch: Batch): void;
+  take(batch: StreamBatch): void;
   fail(error: unknown): void;
   /** Makes the reader read from the store instead of the feed. */
   catchUp(): void;
@@ -39,7 +39,7 @@ const WAIT_MS = 10_000;
 const PAUSE_MS_PER_READER = 0.05;
 const PAUSE_MS_MIN = 2;
 /** The feed yields the event loop after this many readers, so that calls are not delayed. */
-const READERS_PER_TURN = 250;
+const READERS_PER_YIELD = 250;
 
 /**
  * Tails one stream for all its up-to-date readers on this node, so that each append is read and
@@ -49,30 +49,30 @@ const READERS_PER_TURN = 250;
  * does not keep it, so a reader that misses a batch catches up from the store. With many readers,
  * the feed pauses after a batch to bound its CPU use.
  */
-export class Feed {
+export class StreamFeed {
   /** The number of readers that use the feed, whether or not they are waiting. */
   members = 0;
   readonly #options: Pick<StreamOptions, "service" | "scheduler">;
-  readonly #followed: Followed;
+  readonly #followed: FollowedStream;
   readonly #closed = new AbortController();
-  #waiters = new Set<Waiter>();
+  #waiters = new Set<FeedWaiter>();
   /** The offset at which the next batch begins, or undefined while the feed is idle. */
   #offset: StreamOffset | undefined;
 
-  constructor(options: Pick<StreamOptions, "service" | "scheduler">, followed: Followed) {
+  constructor(options: Pick<StreamOptions, "service" | "scheduler">, followed: FollowedStream) {
     this.#options = options;
     this.#followed = followed;
   }
 
   /** @returns false if the feed is past the waiter, which has to catch up from the store */
-  add(waiter: Waiter): boolean {
+  add(waiter: FeedWaiter): boolean {
     if (waiter.offset.position < (this.#offset?.position ?? 0)) return false;
     this.#waiters.add(waiter);
     if (this.#offset === undefined) void this.#follow(waiter.offset);
     return true;
   }
 
-  remove(waiter: Waiter): void {
+  remove(waiter: FeedWaiter): void {
     this.#waiters.delete(waiter);
   }
 
@@ -92,7 +92,7 @@ export class Feed {
         const pauseMs = this.#waiters.size * PAUSE_MS_PER_READER;
         const pauses = page.isUpToDate && pauseMs >= PAUSE_MS_MIN;
         const pause = pauses ? sleep(scheduler, pauseMs) : undefined;
-        await this.#publish(new Batch(page));
+        await this.#publish(new StreamBatch(page));
         if (pause !== undefined) await pause;
       }
       this.#offset = undefined;
@@ -115,7 +115,7 @@ export class Feed {
     return { address, from, view, bytesMax: BATCH_BYTES, waitMs, born };
   }
 
-  async #publish(batch: Batch): Promise<void> {
+  async #publish(batch: StreamBatch): Promise<void> {
     const { next, isAtEnd } = batch.page;
     let count = 0;
     for (const waiter of this.#takeWaiters()) {
@@ -123,11 +123,11 @@ export class Feed {
       // this node.
       if (waiter.offset.position >= next.position && !isAtEnd) this.#waiters.add(waiter);
       else waiter.take(batch);
-      if (++count % READERS_PER_TURN === 0) await sleep(this.#options.scheduler, 0);
+      if (++count % READERS_PER_YIELD === 0) await sleep(this.#options.scheduler, 0);
     }
   }
 
-  #takeWaiters(): ReadonlySet<Waiter> {
+  #takeWaiters(): ReadonlySet<FeedWaiter> {
     const waiters = this.#waiters;
     this.#waiters = new Set();
     return waiters;

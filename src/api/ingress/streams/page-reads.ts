@@ -2,7 +2,7 @@ import { hasCode } from "#core/errors/index";
 import { formatOffset, formatStreamAddress } from "#core/model/index";
 import type { StreamRead } from "#runtime/streams/stream-service";
 import { IngressError } from "#runtime/submit/ingress-error";
-import { Batch } from "./batch.ts";
+import { StreamBatch } from "./batch.ts";
 import type { StreamOptions } from "./stream-options.ts";
 
 export type PageRead = Omit<StreamRead, "waitMs">;
@@ -12,7 +12,7 @@ const RUNNING_MAX = 4;
 
 interface Queue {
   running: number;
-  readonly waiting: Map<string, PromiseWithResolvers<Batch> & { readonly read: PageRead }>;
+  readonly waiting: Map<string, PromiseWithResolvers<StreamBatch> & { readonly read: PageRead }>;
 }
 
 /**
@@ -30,23 +30,23 @@ export class PageReads {
   }
 
   /** Rejects with `IngressError` if the stream refuses, and as `StreamService` does. */
-  read(read: PageRead): Promise<Batch> {
+  read(read: PageRead): Promise<StreamBatch> {
     const partitionId = this.#service.partitionOf(read.address);
     const queue = this.#queues.get(partitionId) ?? { running: 0, waiting: new Map() };
     this.#queues.set(partitionId, queue);
     if (queue.running < RUNNING_MAX) return this.#run(queue, read);
     const key = keyOf(read);
-    const waiting = queue.waiting.get(key) ?? { read, ...Promise.withResolvers<Batch>() };
+    const waiting = queue.waiting.get(key) ?? { read, ...Promise.withResolvers<StreamBatch>() };
     queue.waiting.set(key, waiting);
     return waiting.promise;
   }
 
-  async #run(queue: Queue, read: PageRead): Promise<Batch> {
+  async #run(queue: Queue, read: PageRead): Promise<StreamBatch> {
     queue.running++;
     try {
       const page = await this.#service.read({ ...read, waitMs: 0 });
       if (page.kind === "refused") throw new IngressError(page.code, page.message);
-      return new Batch(page);
+      return new StreamBatch(page);
     } catch (error) {
       // Fail the queued reads too, since each would otherwise wait for the same timeout.
       if (hasCode(error, "PARTITION_UNAVAILABLE")) {

@@ -1,8 +1,8 @@
 import type { ByteBudget } from "#async/byte-budget";
 import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import { IngressError } from "#runtime/submit/ingress-error";
-import type { Reader } from "./reader.ts";
-import { type ShareOwner, Shares } from "./shares.ts";
+import type { StreamReader } from "./reader.ts";
+import { FairShares, type ShareOwner } from "./shares.ts";
 
 export interface PortCapacity {
   readonly connectionsMax: number;
@@ -26,9 +26,9 @@ const UNREAD_SHARE = 0.25;
 export class PortShares {
   readonly #capacity: PortCapacity;
   /** Each connection is charged to the owner of its first reader. */
-  readonly #connections = new Shares<ConnectionInfo>();
-  readonly #readers = new Map<ConnectionInfo, Set<Reader>>();
-  readonly #unread = new Shares<() => void>();
+  readonly #connections = new FairShares<ConnectionInfo>();
+  readonly #readers = new Map<ConnectionInfo, Set<StreamReader>>();
+  readonly #unread = new FairShares<() => void>();
 
   constructor(capacity: PortCapacity) {
     this.#capacity = capacity;
@@ -45,7 +45,7 @@ export class PortShares {
    *
    * @throws IngressError if the port is full and the owner already has its share
    */
-  makeRoom(connection: ConnectionInfo, owner: ShareOwner): void {
+  admitConnection(connection: ConnectionInfo, owner: ShareOwner): void {
     const countMax = Math.max(1, Math.floor(this.#capacity.connectionsMax * CONNECTIONS_SHARE));
     if (this.#readers.size < countMax || this.#readers.has(connection)) return;
     const victim = this.#connections.findVictimFor(owner);
@@ -58,14 +58,14 @@ export class PortShares {
     for (const reader of this.#readers.get(victim) ?? []) reader.end();
   }
 
-  add(reader: Reader): void {
+  add(reader: StreamReader): void {
     const { connection, owner } = reader.client;
     const readers = this.#readers.get(connection) ?? new Set();
     if (readers.size === 0) this.#connections.add(connection, owner);
     this.#readers.set(connection, readers.add(reader));
   }
 
-  remove(reader: Reader): void {
+  remove(reader: StreamReader): void {
     const { connection } = reader.client;
     const readers = this.#readers.get(connection);
     if (readers?.delete(reader) !== true || readers.size > 0) return;

@@ -4,7 +4,7 @@ import type { StreamRead } from "#runtime/streams/stream-service";
 import { findHeader } from "#runtime/submit/header-fields";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import { CLOSED_MARK } from "./batch.ts";
-import type { StreamAsked } from "./stream-access.ts";
+import type { ParsedStreamRequest } from "./stream-access.ts";
 import { findParameter } from "./stream-target.ts";
 
 export interface ReadQuery extends Pick<StreamRead, "address" | "from" | "view"> {
@@ -20,7 +20,10 @@ export interface ReadQuery extends Pick<StreamRead, "address" | "from" | "view">
 const CURSOR_MS = 20_000;
 
 /** @throws IngressError */
-export function readQuery({ exchange, target: { address, query } }: StreamAsked): ReadQuery {
+export function readQuery({
+  exchange,
+  target: { address, query },
+}: ParsedStreamRequest): ReadQuery {
   const live = findParameter(query, "live");
   if (live !== undefined && live !== "long-poll" && live !== "sse") {
     throw invalidArgument('"live" must be long-poll or sse');

@@ -2,8 +2,8 @@ import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
 import { FIRST_OFFSET, type StreamOffset } from "#core/model/index";
 import type { ConnectionInfo } from "#platform/listener/connection-facts";
-import type { Batch } from "./batch.ts";
-import { BATCH_BYTES, type Feed, type Followed, type Waiter } from "./feed.ts";
+import type { StreamBatch } from "./batch.ts";
+import { BATCH_BYTES, type FeedWaiter, type FollowedStream, type StreamFeed } from "./feed.ts";
 import type { PageRead, PageReads } from "./page-reads.ts";
 import type { PortShares } from "./port-shares.ts";
 import type { ShareOwner } from "./shares.ts";
@@ -13,9 +13,9 @@ export interface ReaderHost {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly pages: PageReads;
-  join(followed: Followed): Feed;
+  join(followed: FollowedStream): StreamFeed;
   /** Called when a reader has ended. Removes it from the node and from its feed. */
-  leave(reader: Reader, followed: Followed | undefined): void;
+  leave(reader: StreamReader, followed: FollowedStream | undefined): void;
 }
 
 /** The client behind a reader: its owner, port and connection. */
@@ -37,20 +37,20 @@ const LAST_READ_MS = 250;
 /**
  * One client that reads a stream. It keeps only an offset and buffers nothing.
  *
- * An up-to-date reader waits on the stream's shared `Feed`. If its client reads slowly and it
+ * An up-to-date reader waits on the stream's shared `StreamFeed`. If its client reads slowly and it
  * misses a batch, it reads pages from the store until it has caught up.
  */
-export class Reader implements Waiter {
+export class StreamReader implements FeedWaiter {
   offset: StreamOffset = FIRST_OFFSET;
   readonly client: ReaderClient;
   readonly #host: ReaderHost;
-  #followed: Followed | undefined;
-  #feed: Feed | undefined;
+  #followed: FollowedStream | undefined;
+  #feed: StreamFeed | undefined;
   #isUpToDate = false;
   /** True while the reader waits for the feed or the store. */
-  #isAsking = false;
+  #isFetching = false;
   #isEnded = false;
-  #next: PromiseWithResolvers<Batch | undefined> | undefined;
+  #next: PromiseWithResolvers<StreamBatch | undefined> | undefined;
   #timer: ScheduledCall | undefined;
   #cut: (() => void) | undefined;
 
@@ -64,7 +64,7 @@ export class Reader implements Waiter {
   }
 
   /** Reads the first page from the leader, so that a writer sees its own append. */
-  async first(read: PageRead): Promise<Batch> {
+  async first(read: PageRead): Promise<StreamBatch> {
     const batch = await this.#host.pages.read(read);
     const { born, ttlMs, next, isUpToDate } = batch.page;
     this.#followed = { address: read.address, view: read.view, born, ttlMs };
@@ -92,16 +92,16 @@ export class Reader implements Waiter {
    * keeps waiting while the partition has no leader, and rejects if the stream or the offset is
    * gone.
    */
-  next(): Promise<Batch | undefined> {
+  next(): Promise<StreamBatch | undefined> {
     if (this.#isEnded) return Promise.resolve(undefined);
-    const next = Promise.withResolvers<Batch | undefined>();
+    const next = Promise.withResolvers<StreamBatch | undefined>();
     this.#next = next;
-    if (!this.#isAsking) this.#ask();
+    if (!this.#isFetching) this.#fetch();
     return next.promise;
   }
 
-  take(whole: Batch): void {
-    this.#isAsking = false;
+  take(whole: StreamBatch): void {
+    this.#isFetching = false;
     if (this.#leftMs() <= 0) this.end();
     if (this.#next === undefined) return;
     const batch = whole.after(this.offset);
@@ -116,9 +116,10 @@ export class Reader implements Waiter {
   }
 
   fail(error: unknown): void {
-    if (error instanceof ServerError && ERRORS[error.code as ErrorCode].retryable) this.#askLater();
+    if (error instanceof ServerError && ERRORS[error.code as ErrorCode].retryable)
+      this.#fetchLater();
     else {
-      this.#isAsking = false;
+      this.#isFetching = false;
       this.#settle()?.reject(error);
     }
   }
@@ -127,7 +128,7 @@ export class Reader implements Waiter {
    * Waits until the client has read a part of this size. Rejects with `ReaderStalled` if the reader
    * ends meanwhile, or if the port needs the memory.
    */
-  untilDrained(room: Promise<void>, bytes: number): Promise<void> {
+  untilDrained(drained: Promise<void>, bytes: number): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     let timer: ScheduledCall | undefined;
     const cutNow = () => reject(new ReaderStalled());
@@ -136,7 +137,7 @@ export class Reader implements Waiter {
       timer = this.#host.scheduler.after(LAST_READ_MS, cutNow);
     };
     if (this.#isEnded) this.#cut();
-    void room.then(() => {
+    void drained.then(() => {
       this.#cut = undefined;
       timer?.cancel();
       resolve();
@@ -155,15 +156,15 @@ export class Reader implements Waiter {
     this.#cut?.();
   }
 
-  #ask(): void {
-    this.#isAsking = true;
-    if (this.#isUpToDate) this.#feed ??= this.#host.join(this.#followed as Followed);
+  #fetch(): void {
+    this.#isFetching = true;
+    if (this.#isUpToDate) this.#feed ??= this.#host.join(this.#followed as FollowedStream);
     if (!this.#isUpToDate || this.#feed?.add(this) !== true) this.catchUp();
   }
 
   catchUp(): void {
-    const { address, view, born } = this.#followed as Followed;
-    this.#isAsking = true;
+    const { address, view, born } = this.#followed as FollowedStream;
+    this.#isFetching = true;
     this.#isUpToDate = false;
     this.#host.pages.read({ address, view, born, from: this.offset, bytesMax: BATCH_BYTES }).then(
       (batch) => {
@@ -171,21 +172,21 @@ export class Reader implements Waiter {
         if (next.position > from.position || isAtEnd) return this.take(batch);
         // A new leader has not yet applied the appends that the feed has seen.
         this.#isUpToDate = isUpToDate;
-        return this.#askLater();
+        return this.#fetchLater();
       },
       (error: unknown) => this.fail(error),
     );
   }
 
-  #askLater(): void {
+  #fetchLater(): void {
     if (this.#isEnded) return;
     this.#host.scheduler.after(RETRY_MS, () => {
-      this.#isAsking = false;
-      if (this.#next !== undefined) this.#ask();
+      this.#isFetching = false;
+      if (this.#next !== undefined) this.#fetch();
     });
   }
 
-  #settle(): PromiseWithResolvers<Batch | undefined> | undefined {
+  #settle(): PromiseWithResolvers<StreamBatch | undefined> | undefined {
     const next = this.#next;
     this.#next = undefined;
     return next;

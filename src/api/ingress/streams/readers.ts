@@ -1,21 +1,21 @@
 import type { Clock, Scheduler } from "#base/clock";
 import { formatStreamAddress } from "#core/model/index";
 import { IngressError } from "#runtime/submit/ingress-error";
-import { Feed, type Followed } from "./feed.ts";
+import { type FollowedStream, StreamFeed } from "./feed.ts";
 import { PageReads } from "./page-reads.ts";
-import { Reader, type ReaderClient, type ReaderHost } from "./reader.ts";
-import { Shares } from "./shares.ts";
+import { type ReaderClient, type ReaderHost, StreamReader } from "./reader.ts";
+import { FairShares } from "./shares.ts";
 import type { StreamOptions } from "./stream-options.ts";
 
 /** The stream readers of a node, and the feeds that they share. Enforces `streams.max-readers`. */
-export class Readers implements ReaderHost {
+export class StreamReaders implements ReaderHost {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly pages: PageReads;
   readonly #options: StreamOptions;
-  readonly #readers = new Set<Reader>();
-  readonly #shares = new Shares<Reader>();
-  readonly #feeds = new Map<string, Feed>();
+  readonly #readers = new Set<StreamReader>();
+  readonly #shares = new FairShares<StreamReader>();
+  readonly #feeds = new Map<string, StreamFeed>();
   #isClosed = false;
 
   constructor(options: StreamOptions, clock: Clock) {
@@ -38,17 +38,17 @@ export class Readers implements ReaderHost {
    *
    * @throws IngressError if the node is full, and the client already has its share
    */
-  open(client: ReaderClient): Reader {
+  open(client: ReaderClient): StreamReader {
     const { readersMax, metrics } = this.#options;
     const { owner, port, connection } = client;
-    port.makeRoom(connection, owner);
+    port.admitConnection(connection, owner);
     if (this.#readers.size >= readersMax) this.#shares.findVictimFor(owner)?.end();
     if (this.#readers.size >= readersMax) {
       const bound = `a node serves at most ${readersMax} readers of streams (streams.max-readers)`;
       const text = `${bound}, and this one has its share`;
       throw new IngressError("TOO_MANY_REQUESTS", text, ["retry-after", "1"]);
     }
-    const reader = new Reader(this, client);
+    const reader = new StreamReader(this, client);
     this.#readers.add(reader);
     this.#shares.add(reader, owner);
     port.add(reader);
@@ -64,15 +64,15 @@ export class Readers implements ReaderHost {
     for (const reader of this.#readers) reader.end();
   }
 
-  join(followed: Followed): Feed {
+  join(followed: FollowedStream): StreamFeed {
     const key = keyOf(followed);
-    const feed = this.#feeds.get(key) ?? new Feed(this.#options, followed);
+    const feed = this.#feeds.get(key) ?? new StreamFeed(this.#options, followed);
     this.#feeds.set(key, feed);
     if (feed.members++ === 0) this.#options.metrics.onFeeds(1);
     return feed;
   }
 
-  leave(reader: Reader, followed: Followed | undefined): void {
+  leave(reader: StreamReader, followed: FollowedStream | undefined): void {
     const { metrics } = this.#options;
     this.#readers.delete(reader);
     this.#shares.remove(reader);
@@ -87,6 +87,6 @@ export class Readers implements ReaderHost {
   }
 }
 
-function keyOf({ address, view, born }: Followed): string {
+function keyOf({ address, view, born }: FollowedStream): string {
   return `${view} ${born} ${formatStreamAddress(address)}`;
 }

@@ -25,7 +25,7 @@ interface Tenant<Item> {
  * when the resource runs out. It reserves nothing, so one token can use all capacity that is
  * otherwise idle.
  */
-export class Shares<Item> {
+export class FairShares<Item> {
   readonly #tenants = new Map<string, Tenant<Item>>();
   readonly #owners = new Map<Item, ShareOwner>();
   #total = 0;

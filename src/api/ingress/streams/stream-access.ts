@@ -10,17 +10,17 @@ import { STREAM_OPERATIONS } from "#security/permissions/ingress-operations";
 import { describeRefusal, scopesWithin } from "#security/permissions/limits";
 import { seesStream } from "#security/permissions/stream-limits";
 import { SIGNED_TOKEN_PREFIX, type SignedGrant } from "#security/signing/grant";
-import { admitRequest, credentialsOf, describeEnd } from "../admit-request.ts";
+import { admitRequest, auditEndOf, credentialsOf } from "../admit-request.ts";
 import type { RouteAnswer, RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
 import type { PortShares } from "./port-shares.ts";
-import type { Reader } from "./reader.ts";
+import type { StreamReader } from "./reader.ts";
 import type { ShareOwner } from "./shares.ts";
 import type { StreamOptions } from "./stream-options.ts";
 import { findParameter, type StreamTarget } from "./stream-target.ts";
 
 /** A request for a stream. */
-export interface StreamAsked {
+export interface ParsedStreamRequest {
   readonly exchange: ServerExchange;
   readonly port: PortShares;
   readonly target: StreamTarget;
@@ -28,21 +28,21 @@ export interface StreamAsked {
   /**
    * The reader that a read request has opened. It is ended when the request ends, for any reason.
    */
-  reader: Reader | undefined;
+  reader: StreamReader | undefined;
 }
 
 /**
  * The credentials that authorized a request: a signed token or a caller's token. An open port needs
  * neither.
  */
-export interface StreamPass {
+export interface StreamCredentials {
   readonly grant?: SignedGrant;
   readonly caller?: Identity | undefined;
   /** Whether the token of a caller is still valid. */
   readonly isStillValid?: () => Promise<boolean>;
 }
 
-type Answer = (pass: StreamPass) => RouteAnswer;
+type Answer = (pass: StreamCredentials) => RouteAnswer;
 
 /** The identity of a signed token's holder in the audit log. No caller's token has this name. */
 const HOLDER: Identity = { name: "a signed token", proof: "token", roles: [] };
@@ -58,25 +58,31 @@ export class StreamAccess {
   }
 
   /** @throws IngressError also as a rejection */
-  admit(asked: StreamAsked, answer: Answer): RouteAnswer {
-    const token = findSignedToken(asked);
+  admit(streamRequest: ParsedStreamRequest, answer: Answer): RouteAnswer {
+    const token = findSignedToken(streamRequest);
     if (token === undefined) {
-      return this.#asksForToken(asked) ? this.#admitCaller(asked, answer) : answer({});
+      return this.#requiresToken(streamRequest)
+        ? this.#admitCaller(streamRequest, answer)
+        : answer({});
     }
-    const grant = this.#verify(asked, token);
-    if (!(grant instanceof Promise)) return this.#admitHolder(asked, grant, answer);
-    return grant.then((known) => this.#admitHolder(asked, known, answer));
+    const grant = this.#verify(streamRequest, token);
+    if (!(grant instanceof Promise)) return this.#admitHolder(streamRequest, grant, answer);
+    return grant.then((known) => this.#admitHolder(streamRequest, known, answer));
   }
 
-  #asksForToken({ exchange }: StreamAsked): boolean {
+  #requiresToken({ exchange }: ParsedStreamRequest): boolean {
     return this.#environment.authorizer !== undefined || exchange.connection.port === "streams";
   }
 
-  #verify(asked: StreamAsked, token: string): SignedGrant | Promise<SignedGrant> {
+  #verify(streamRequest: ParsedStreamRequest, token: string): SignedGrant | Promise<SignedGrant> {
     const refuse = (error: unknown): never => {
       if (!(error instanceof ServerError) || error.code !== "SIGNED_TOKEN_INVALID") throw error;
       const challenge = ["www-authenticate", "Bearer"];
-      throw this.#told(asked, undefined, new IngressError(error.code, error.message, challenge));
+      throw this.#auditRefusal(
+        streamRequest,
+        undefined,
+        new IngressError(error.code, error.message, challenge),
+      );
     };
     try {
       const grant = this.#options.signingKeys.verify(token);
@@ -86,20 +92,28 @@ export class StreamAccess {
     }
   }
 
-  #admitHolder(asked: StreamAsked, grant: SignedGrant, answer: Answer): RouteAnswer {
-    const { exchange, target, operation } = asked;
-    const problem = findGrantProblem(grant, asked);
+  #admitHolder(
+    streamRequest: ParsedStreamRequest,
+    grant: SignedGrant,
+    answer: Answer,
+  ): RouteAnswer {
+    const { exchange, target, operation } = streamRequest;
+    const problem = findGrantProblem(grant, streamRequest);
     if (problem !== undefined) {
-      throw this.#told(asked, HOLDER, new IngressError("ROLE_INSUFFICIENT", problem));
+      throw this.#auditRefusal(
+        streamRequest,
+        HOLDER,
+        new IngressError("ROLE_INSUFFICIENT", problem),
+      );
     }
     const { audit } = this.#environment;
-    if (audit === undefined || !this.#asksForToken(asked)) return answer({ grant });
+    if (audit === undefined || !this.#requiresToken(streamRequest)) return answer({ grant });
     const address = exchange.connection.remoteAddress;
     const event = { operation, identity: HOLDER, target: target.path, address };
-    return audit.record(event, () => answer({ grant }), describeEnd);
+    return audit.record(event, () => answer({ grant }), auditEndOf);
   }
 
-  #admitCaller({ exchange, target, operation }: StreamAsked, answer: Answer): RouteAnswer {
+  #admitCaller({ exchange, target, operation }: ParsedStreamRequest, answer: Answer): RouteAnswer {
     const { authorizer } = this.#options;
     const { path, address } = target;
     const request: IngressRequest = {
@@ -120,8 +134,12 @@ export class StreamAccess {
   }
 
   /** Records a refusal in the audit log, and returns the error. */
-  #told(asked: StreamAsked, identity: Identity | undefined, error: IngressError): IngressError {
-    const { exchange, target, operation } = asked;
+  #auditRefusal(
+    streamRequest: ParsedStreamRequest,
+    identity: Identity | undefined,
+    error: IngressError,
+  ): IngressError {
+    const { exchange, target, operation } = streamRequest;
     const credentials = { headers: {}, connection: exchange.connection, target: target.path };
     this.#options.authorizer.reportRefusal({ operation, credentials, identity, code: error.code });
     return error;
@@ -132,7 +150,10 @@ export class StreamAccess {
  * Returns the owner to which a reader is charged. All signed tokens for one stream or prefix count
  * as one holder, since handlers can sign any number of them.
  */
-export function ownerOf({ address }: StreamTarget, { grant, caller }: StreamPass): ShareOwner {
+export function shareOwnerOf(
+  { address }: StreamTarget,
+  { grant, caller }: StreamCredentials,
+): ShareOwner {
   if (caller === undefined) {
     const { name } = grant !== undefined && "name" in grant ? grant : address;
     return { tenant: `@${address.scope ?? ""}`, holder: `/${name}` };
@@ -148,19 +169,24 @@ export function ownerOf({ address }: StreamTarget, { grant, caller }: StreamPass
  * Returns the request's signed token, if any. A token in the query is always treated as signed,
  * because callers' tokens do not belong in URLs.
  */
-function findSignedToken({ exchange, target }: StreamAsked): string | undefined {
+function findSignedToken({ exchange, target }: ParsedStreamRequest): string | undefined {
   const inQuery = findParameter(target.query, "token");
   if (inQuery !== undefined) return inQuery;
   const token = findHeader(exchange.headers, "authorization")?.replace(BEARER, "");
   return token?.startsWith(SIGNED_TOKEN_PREFIX) ? token : undefined;
 }
 
-function findGrantProblem(grant: SignedGrant, asked: StreamAsked): string | undefined {
-  const { method } = asked.exchange;
-  if (!covers(grant, asked.target.address)) return "The token is not for this stream";
+function findGrantProblem(
+  grant: SignedGrant,
+  streamRequest: ParsedStreamRequest,
+): string | undefined {
+  const { method } = streamRequest.exchange;
+  if (!covers(grant, streamRequest.target.address)) return "The token is not for this stream";
   switch (grant.kind) {
     case "read":
-      return asked.operation === STREAM_OPERATIONS.read ? undefined : "The token can only read";
+      return streamRequest.operation === STREAM_OPERATIONS.read
+        ? undefined
+        : "The token can only read";
     case "append":
       return method === "DELETE" ? "The token cannot delete a stream" : undefined;
     case "writer":

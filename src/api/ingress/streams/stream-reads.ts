@@ -12,12 +12,12 @@ import type { StreamPage } from "#runtime/streams/stream-service";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError } from "#runtime/submit/ingress-error";
 import type { RouteResponse } from "../http/environment.ts";
-import { type Batch, isBinary } from "./batch.ts";
+import { isBinaryStream, type StreamBatch } from "./batch.ts";
 import { BATCH_BYTES } from "./feed.ts";
 import { nextCursor, type ReadQuery, readQuery } from "./read-query.ts";
-import type { Reader } from "./reader.ts";
-import type { Readers } from "./readers.ts";
-import { ownerOf, type StreamAsked, type StreamPass } from "./stream-access.ts";
+import type { StreamReader } from "./reader.ts";
+import type { StreamReaders } from "./readers.ts";
+import { type ParsedStreamRequest, type StreamCredentials, shareOwnerOf } from "./stream-access.ts";
 
 /** A page that is not sent as events ends with the append that reaches this size. */
 const PAGE_BYTES = 1024 * 1024;
@@ -33,20 +33,20 @@ const NOT_STORED = ["cache-control", "private, no-store"];
  * `StreamService`.
  */
 export class StreamReads {
-  readonly #readers: Readers;
+  readonly #readers: StreamReaders;
   readonly #clock: Clock;
   readonly #longPollMs: number;
 
-  constructor(readers: Readers, longPollMs: number) {
+  constructor(readers: StreamReaders, longPollMs: number) {
     this.#readers = readers;
     this.#clock = readers.clock;
     this.#longPollMs = longPollMs;
   }
 
-  async head(asked: StreamAsked, pass: StreamPass): Promise<IngressResponse> {
-    const { address, view } = readQuery(asked);
+  async head(request: ParsedStreamRequest, pass: StreamCredentials): Promise<IngressResponse> {
+    const { address, view } = readQuery(request);
     const read = { address, view, from: "now", bytesMax: 1, isQuiet: true } as const;
-    const { page } = await this.#open(asked, pass).first(read);
+    const { page } = await this.#open(request, pass).first(read);
     const { contentType, next, isAtEnd, ttlMs, expiresAtMs } = page;
     const headers = ["content-type", contentType, "stream-next-offset", formatOffset(next)];
     if (isAtEnd) headers.push("stream-closed", "true");
@@ -57,10 +57,10 @@ export class StreamReads {
     return { status: 200, headers: [...headers, ...NOT_STORED], body: EMPTY_BODY };
   }
 
-  async get(asked: StreamAsked, pass: StreamPass): Promise<RouteResponse> {
-    const query = readQuery(asked);
+  async get(request: ParsedStreamRequest, pass: StreamCredentials): Promise<RouteResponse> {
+    const query = readQuery(request);
     const { address, from, view, live } = query;
-    const reader = this.#open(asked, pass);
+    const reader = this.#open(request, pass);
     const bytesMax = live === "sse" ? BATCH_BYTES : PAGE_BYTES;
     let batch = await reader.first({ address, from, view, bytesMax });
     const isEmpty = batch.page.chunks.length === 0;
@@ -68,32 +68,36 @@ export class StreamReads {
     const isOver = query.knowsClose && isEmpty && batch.page.isAtEnd;
     if (live === "sse" && !isOver) return this.#events(reader, batch, { query, pass });
     if (live === "long-poll" && isEmpty && !batch.page.isAtEnd) {
-      dropBody(asked.exchange);
+      dropBody(request.exchange);
       reader.wakeEvery(this.#longPollMs);
       const next = await reader.next();
       if (next !== undefined && (await pass.isStillValid?.()) !== false) batch = next;
     }
-    const answer = this.#answer(batch, query, findHeader(asked.exchange.headers, "if-none-match"));
-    return asked.port.isTight && answer.body.length > 0 ? countedPage(answer, reader) : answer;
+    const answer = this.#answer(
+      batch,
+      query,
+      findHeader(request.exchange.headers, "if-none-match"),
+    );
+    return request.port.isTight && answer.body.length > 0 ? countedPage(answer, reader) : answer;
   }
 
-  #open(asked: StreamAsked, pass: StreamPass): Reader {
-    const { exchange, port, target } = asked;
+  #open(request: ParsedStreamRequest, pass: StreamCredentials): StreamReader {
+    const { exchange, port, target } = request;
     const { grant } = pass;
     const expiresAtMs = grant && "expiresAtMs" in grant ? grant.expiresAtMs : undefined;
     const { connection } = exchange;
     const reader = this.#readers.open({
-      owner: ownerOf(target, pass),
+      owner: shareOwnerOf(target, pass),
       port,
       connection,
       expiresAtMs,
     });
-    asked.reader = reader;
+    request.reader = reader;
     exchange.onAbandoned(() => reader.end());
     return reader;
   }
 
-  #answer(batch: Batch, query: ReadQuery, known: string | undefined): IngressResponse {
+  #answer(batch: StreamBatch, query: ReadQuery, known: string | undefined): IngressResponse {
     const { page } = batch;
     const headers = ["stream-next-offset", formatOffset(page.next)];
     if (page.isUpToDate) headers.push("stream-up-to-date", "true");
@@ -116,14 +120,14 @@ export class StreamReads {
   }
 
   #events(
-    reader: Reader,
-    first: Batch,
-    { query, pass }: { readonly query: ReadQuery; readonly pass: StreamPass },
+    reader: StreamReader,
+    first: StreamBatch,
+    { query, pass }: { readonly query: ReadQuery; readonly pass: StreamCredentials },
   ): StreamedResponse {
     const { contentType, isAtEnd } = first.page;
     const headers = ["content-type", "text/event-stream", "x-accel-buffering", "no"];
     headers.push("cache-control", "private, no-cache, no-store, no-transform");
-    if (isBinary(contentType)) headers.push("stream-sse-data-encoding", "base64");
+    if (isBinaryStream(contentType)) headers.push("stream-sse-data-encoding", "base64");
     const opening = Buffer.concat([
       first.events(nextCursor(this.#clock.nowMs(), query.cursor)),
       RETRY,
@@ -146,11 +150,14 @@ function dropBody(exchange: ServerExchange): void {
  * Sends a page as a streamed response, since only that kind reports when the client has read it,
  * and can be aborted.
  */
-function countedPage({ status, headers, body }: IngressResponse, reader: Reader): StreamedResponse {
+function countedPage(
+  { status, headers, body }: IngressResponse,
+  reader: StreamReader,
+): StreamedResponse {
   return {
     status,
     headers,
-    untilDrained: (room) => reader.untilDrained(room, body.length),
+    untilDrained: (drained) => reader.untilDrained(drained, body.length),
     async *parts() {
       yield body;
     },
@@ -163,13 +170,13 @@ function countedPage({ status, headers, body }: IngressResponse, reader: Reader)
  */
 function eventResponse(
   headers: readonly string[],
-  reader: Reader,
+  reader: StreamReader,
   events: Events,
 ): StreamedResponse {
   return {
     status: 200,
     headers,
-    untilDrained: (room) => reader.untilDrained(room, events.lastBytes),
+    untilDrained: (drained) => reader.untilDrained(drained, events.lastBytes),
     parts(signal) {
       if (signal.aborted) reader.end();
       signal.addEventListener("abort", () => reader.end());
@@ -180,9 +187,9 @@ function eventResponse(
 }
 
 interface Following {
-  readonly reader: Reader;
+  readonly reader: StreamReader;
   readonly clock: Clock;
-  readonly pass: StreamPass;
+  readonly pass: StreamCredentials;
 }
 
 const DONE = { done: true, value: undefined } as const;

@@ -14,8 +14,8 @@ import type { RouteAnswer, RouteEnvironment, RouteResponse } from "../http/envir
 import { ingressErrorResponse } from "../http/responses.ts";
 import type { PortShares } from "./port-shares.ts";
 import { ReaderStalled } from "./reader.ts";
-import { Readers } from "./readers.ts";
-import { StreamAccess, type StreamAsked, type StreamPass } from "./stream-access.ts";
+import { StreamReaders } from "./readers.ts";
+import { type ParsedStreamRequest, StreamAccess, type StreamCredentials } from "./stream-access.ts";
 import type { StreamOptions } from "./stream-options.ts";
 import { StreamReads } from "./stream-reads.ts";
 import { parseStreamTarget } from "./stream-target.ts";
@@ -48,7 +48,7 @@ const DRAFT_HEAD: IngressResponse = {
 
 /** Handles all requests for streams. They are not calls, and have separate limits. */
 export class StreamRequests {
-  readonly readers: Readers;
+  readonly readers: StreamReaders;
   readonly #options: StreamOptions;
   readonly #logger: Logger;
   readonly #access: StreamAccess;
@@ -58,7 +58,7 @@ export class StreamRequests {
   constructor(options: StreamOptions, environment: RouteEnvironment, logger: Logger) {
     this.#options = options;
     this.#logger = logger;
-    this.readers = new Readers(options, environment.clock);
+    this.readers = new StreamReaders(options, environment.clock);
     this.#access = new StreamAccess(options, environment);
     this.#reads = new StreamReads(this.readers, options.longPollMs);
     this.#writes = new StreamWrites(options);
@@ -66,11 +66,11 @@ export class StreamRequests {
 
   /** Never rejects. */
   async handle(exchange: ServerExchange, port: PortShares): Promise<void> {
-    let asked: StreamAsked | undefined;
+    let request: ParsedStreamRequest | undefined;
     let response: RouteResponse;
     try {
-      const known = askedIn(exchange, port);
-      asked = known;
+      const known = parseStreamRequest(exchange, port);
+      request = known;
       response = await this.#access.admit(known, (pass) => this.#answer(known, pass));
     } catch (error) {
       response = this.#refusal(exchange, error);
@@ -82,36 +82,36 @@ export class StreamRequests {
       else exchange.respond({ status: response.status, headers, body: response.body });
     } catch (error) {
       if (error instanceof ReaderStalled) return;
-      this.#logger.error("Response could not be sent", { ...factsOf(exchange), error });
+      this.#logger.error("Response could not be sent", { ...logFieldsOf(exchange), error });
     } finally {
-      asked?.reader?.end();
+      request?.reader?.end();
     }
   }
 
-  #answer(asked: StreamAsked, pass: StreamPass): RouteAnswer {
+  #answer(request: ParsedStreamRequest, pass: StreamCredentials): RouteAnswer {
     const { grant } = pass;
     const draft = grant?.kind === "draft" ? grant.draft : undefined;
-    switch (asked.exchange.method) {
+    switch (request.exchange.method) {
       case "POST":
-        if (grant?.kind === "writer") return this.#writes.begin(asked, grant.writer);
-        return this.#writes.append(asked, draft);
+        if (grant?.kind === "writer") return this.#writes.begin(request, grant.writer);
+        return this.#writes.append(request, draft);
       case "GET":
-        return this.#reads.get(asked, pass);
+        return this.#reads.get(request, pass);
       case "HEAD":
-        return draft === undefined ? this.#reads.head(asked, pass) : DRAFT_HEAD;
+        return draft === undefined ? this.#reads.head(request, pass) : DRAFT_HEAD;
       case "PUT":
-        return this.#writes.create(asked);
+        return this.#writes.create(request);
       default:
-        return this.#writes.delete(asked);
+        return this.#writes.delete(request);
     }
   }
 
   #refusal(exchange: ServerExchange, error: unknown): IngressResponse {
     const refusal = asRefusal(error);
     const { code, message: reason } = refusal;
-    const facts = { code, ...factsOf(exchange) };
-    if (code !== "INTERNAL") this.#logger.debug("Request refused", { ...facts, reason });
-    else this.#logger.error("Request failed inside the ingress", { ...facts, error });
+    const logFields = { code, ...logFieldsOf(exchange) };
+    if (code !== "INTERNAL") this.#logger.debug("Request refused", { ...logFields, reason });
+    else this.#logger.error("Request failed inside the ingress", { ...logFields, error });
     this.#options.metrics.onRefused(code);
     const response = ingressErrorResponse(refusal);
     // Caches may store a 404 or a 410 by default.
@@ -120,7 +120,7 @@ export class StreamRequests {
 }
 
 /** @throws IngressError */
-function askedIn(exchange: ServerExchange, port: PortShares): StreamAsked {
+function parseStreamRequest(exchange: ServerExchange, port: PortShares): ParsedStreamRequest {
   const operation = OPERATIONS.get(exchange.method);
   if (operation === undefined) throw methodNotAllowed([...OPERATIONS.keys()].join(","));
   return {
@@ -142,6 +142,6 @@ function asRefusal(error: unknown): IngressError {
 }
 
 /** Returns the fields to log for a request. The query is omitted, since it may contain a token. */
-function factsOf({ method, target }: ServerExchange) {
+function logFieldsOf({ method, target }: ServerExchange) {
   return { method, target: target.split("?", 1)[0] };
 }

@@ -22,7 +22,10 @@ export function parseStreamTarget(target: string): StreamTarget {
   const address = parseStreamAddress(decodeName(path.slice(STREAMS_PATH.length)));
   if (typeof address === "string") throw new IngressError("INVALID_PATH", `bad path, ${address}`);
   if (RESERVED.test(address.name)) {
-    throw unsupported("subscriptions", "follow the stream with live=sse, or read it in a handler");
+    throw unsupportedStreamFeature(
+      "subscriptions",
+      "follow the stream with live=sse, or read it in a handler",
+    );
   }
   return { path, address, query: mark < 0 ? "" : target.slice(mark + 1) };
 }
@@ -31,7 +34,7 @@ export function parseStreamTarget(target: string): StreamTarget {
  * Returns the error for an unsupported feature. It is a 400, since the protocol's clients retry a
  * 501 forever.
  */
-export function unsupported(feature: string, advice: string): IngressError {
+export function unsupportedStreamFeature(feature: string, advice: string): IngressError {
   return invalidArgument(`Stet does not have the ${feature} of Durable Streams: ${advice}`);
 }
 

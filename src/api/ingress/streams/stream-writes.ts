@@ -21,14 +21,14 @@ import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import { readBoundedBody } from "../http/ingress-request.ts";
 import { emptyResponse, jsonResponse } from "../http/responses.ts";
-import type { StreamAsked } from "./stream-access.ts";
+import type { ParsedStreamRequest } from "./stream-access.ts";
 import type { StreamOptions } from "./stream-options.ts";
 import {
-  readCloses,
   readContentType,
   readExpiry,
-  readOrder,
   readProducer,
+  readStreamClosed,
+  readStreamSeq,
   refuseFork,
 } from "./write-headers.ts";
 
@@ -50,30 +50,30 @@ export class StreamWrites {
     this.#options = options;
   }
 
-  async create(asked: StreamAsked): Promise<IngressResponse> {
-    const { headers } = asked.exchange;
+  async create(request: ParsedStreamRequest): Promise<IngressResponse> {
+    const { headers } = request.exchange;
     refuseFork(headers);
     const contentType = readContentType(headers) ?? "application/octet-stream";
-    const settings = { contentType, closes: readCloses(headers), ...readExpiry(headers) };
-    const messages = messagesOf(await this.#readBody(asked.exchange), contentType);
-    const done = await this.#write(asked, { kind: "create", messages, ...settings });
+    const settings = { contentType, closes: readStreamClosed(headers), ...readExpiry(headers) };
+    const messages = messagesOf(await this.#readBody(request.exchange), contentType);
+    const done = await this.#write(request, { kind: "create", messages, ...settings });
     const answer = ["content-type", contentType, ...endHeaders(done)];
-    if (done.isNew) answer.push("location", locationOf(asked));
+    if (done.isNew) answer.push("location", locationOf(request));
     return { status: done.isNew ? 201 : 200, headers: answer, body: EMPTY_BODY };
   }
 
-  async append(asked: StreamAsked, draft: string | undefined): Promise<IngressResponse> {
-    const { headers } = asked.exchange;
+  async append(request: ParsedStreamRequest, draft: string | undefined): Promise<IngressResponse> {
+    const { headers } = request.exchange;
     const [producer, order, closes] = [
       readProducer(headers),
-      readOrder(headers),
-      readCloses(headers),
+      readStreamSeq(headers),
+      readStreamClosed(headers),
     ];
     if (draft !== undefined && closes) {
       const text = "A draft cannot close its stream: flush the producer, and let the handler close";
       throw new IngressError("ROLE_INSUFFICIENT", text, producer && LAST_EPOCH);
     }
-    const body = await this.#readBody(asked.exchange);
+    const body = await this.#readBody(request.exchange);
     const contentType = body.length === 0 ? "" : requireContentType(headers, draft);
     const messages = messagesOf(body, contentType);
     if (messages === undefined && (body.length > 0 || !closes)) {
@@ -88,7 +88,7 @@ export class StreamWrites {
       producer,
       draft,
     } as const;
-    const done = await this.#write(asked, write, producer);
+    const done = await this.#write(request, write, producer);
     const answer = endHeaders(done);
     if (producer === undefined) return { status: 204, headers: answer, body: EMPTY_BODY };
     answer.push("producer-epoch", `${producer.epoch}`, "producer-seq", `${done.sequence}`);
@@ -97,20 +97,20 @@ export class StreamWrites {
   }
 
   /** Begins a draft, and answers with its id and its path. */
-  async begin(asked: StreamAsked, writer: string): Promise<IngressResponse> {
-    const { address } = asked.target;
-    const { draft = "" } = await this.#write(asked, { kind: "begin", writer });
+  async begin(request: ParsedStreamRequest, writer: string): Promise<IngressResponse> {
+    const { address } = request.target;
+    const { draft = "" } = await this.#write(request, { kind: "begin", writer });
     const token = this.#options.signingKeys.sign({ kind: "draft", ...address, draft });
     const answer = jsonResponse({ id: draft, path: `${streamPathOf(address)}?token=${token}` });
     return { ...answer, headers: [...answer.headers, "cache-control", "no-store"] };
   }
 
-  async delete(asked: StreamAsked): Promise<IngressResponse> {
-    await this.#write(asked, { kind: "delete" });
+  async delete(request: ParsedStreamRequest): Promise<IngressResponse> {
+    await this.#write(request, { kind: "delete" });
     return emptyResponse(204);
   }
 
-  async #write({ target }: StreamAsked, write: StreamWrite, producer?: StreamProducer) {
+  async #write({ target }: ParsedStreamRequest, write: StreamWrite, producer?: StreamProducer) {
     const { service, metrics } = this.#options;
     const outcome = await service.write(target.address, write);
     if (outcome.kind === "refused") {
@@ -164,7 +164,7 @@ function refusalHeaders(refusal: StreamRefusal, producer: StreamProducer | undef
  * Returns the stream's full URL if the request has a Host header, and otherwise (as over HTTP/2)
  * only the path.
  */
-function locationOf({ exchange: { headers, connection }, target }: StreamAsked): string {
+function locationOf({ exchange: { headers, connection }, target }: ParsedStreamRequest): string {
   const [path, host = ""] = [streamPathOf(target.address), findHeader(headers, "host")];
   if (!HOST.test(host)) return path;
   const isSecure = connection.isEncrypted || findHeader(headers, "x-forwarded-proto") === "https";

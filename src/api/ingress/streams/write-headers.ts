@@ -4,7 +4,7 @@ import { parseStreamTime } from "#runtime/streams/handler-calls";
 import { TTL_MS_MAX } from "#runtime/streams/parameters";
 import { findHeader } from "#runtime/submit/header-fields";
 import { invalidArgument } from "#runtime/submit/ingress-error";
-import { unsupported } from "./stream-target.ts";
+import { unsupportedStreamFeature } from "./stream-target.ts";
 
 type Headers = readonly string[];
 
@@ -28,7 +28,7 @@ export function readContentType(headers: Headers): string | undefined {
   throw invalidArgument(`Content-Type must be a type like application/json, of ${bound}`);
 }
 
-export function readCloses(headers: Headers): boolean {
+export function readStreamClosed(headers: Headers): boolean {
   return findHeader(headers, "stream-closed")?.toLowerCase() === "true";
 }
 
@@ -45,7 +45,7 @@ export function readExpiry(headers: Headers): StreamExpiry {
   return { ttlMs: 1_000 * readNumber("Stream-TTL", ttl, TTL_MS_MAX / 1_000), expiresAtMs };
 }
 
-export function readOrder(headers: Headers): string | undefined {
+export function readStreamSeq(headers: Headers): string | undefined {
   const order = findHeader(headers, "stream-seq");
   return order === undefined ? undefined : readLabel("Stream-Seq", order);
 }
@@ -67,7 +67,7 @@ export function readProducer(headers: Headers): StreamProducer | undefined {
 
 export function refuseFork(headers: Headers): void {
   if (FORK_HEADERS.every((name) => findHeader(headers, name) === undefined)) return;
-  throw unsupported("forks", "read the stream, and append what you need to a new one");
+  throw unsupportedStreamFeature("forks", "read the stream, and append what you need to a new one");
 }
 
 function readLabel(name: string, text: string): string {

@@ -27,7 +27,7 @@ import {
 import { type StreamedResponse, sendParts } from "#platform/listener/streamed-response";
 import { announcedLength } from "./announced-length.ts";
 import { BodyCollector, type BodyLimits } from "./body-collector.ts";
-import { expectsContinue, tidyFields } from "./request-fields.ts";
+import { expectsContinue, normalizeHeaderFields } from "./request-fields.ts";
 
 /** Bytes that a client may send on one stream before it has to wait for the window. */
 const STREAM_WINDOW_BYTES = 1_048_576;
@@ -39,14 +39,19 @@ const HEADER_LIST_BYTES_MAX = 65_536;
  *
  * The idle timeout is long, because closing an idle connection races with the next request on it.
  */
-const WAITS: Http2Waits = { idleMs: 3_600_000, bodyMs: 60_000, drainMs: 300_000, stallMs: 10_000 };
+const DEFAULT_TIMEOUTS: Http2Timeouts = {
+  idleMs: 3_600_000,
+  bodyMs: 60_000,
+  drainMs: 300_000,
+  stallMs: 10_000,
+};
 /** Bytes of a body that are passed to the session in one write. */
 const PART_BYTES = 262_144;
 /** First status that `node:http2` cannot send. */
 const STATUS_END = 600;
 
 /** Inactivity timeouts, in milliseconds. */
-export interface Http2Waits {
+export interface Http2Timeouts {
   /**
    * A connection that is silent for this long accepts no more streams, and closes after its last
    * stream.
@@ -65,7 +70,7 @@ export interface NodeHttp2ServerOptions {
   readonly bodies: BodyLimits;
   readonly answers: ByteBudget;
   readonly concurrentStreamsMax: number;
-  readonly waits?: Partial<Http2Waits>;
+  readonly waits?: Partial<Http2Timeouts>;
 }
 
 /** HTTP/2 with prior knowledge through `node:http2`. */
@@ -73,12 +78,12 @@ export class NodeHttp2Server implements ConnectionServer {
   readonly #server: Http2Server;
   readonly #sessions = new Set<ServerHttp2Session>();
   /** The connection whose session is being created. `accept` sets it for the `session` event. */
-  #facts: ConnectionInfo | undefined;
+  #connectionInfo: ConnectionInfo | undefined;
   readonly #exchanges = new Set<Http2Exchange>();
 
   constructor(options: NodeHttp2ServerOptions) {
     const { onExchange, bodies, answers, concurrentStreamsMax } = options;
-    const waits = { ...WAITS, ...options.waits };
+    const waits = { ...DEFAULT_TIMEOUTS, ...options.waits };
     this.#server = createServer({
       ...HTTP2_SESSION_LIMITS,
       settings: {
@@ -88,7 +93,7 @@ export class NodeHttp2Server implements ConnectionServer {
       },
     });
     this.#server.on("session", (session: ServerHttp2Session) => {
-      const connection = assertPresent(this.#facts, "a session begins with `accept`");
+      const connection = assertPresent(this.#connectionInfo, "a session begins with `accept`");
       this.#sessions.add(session);
       session.on("close", () => this.#sessions.delete(session));
       session.on("error", () => session.destroy());
@@ -123,8 +128,8 @@ export class NodeHttp2Server implements ConnectionServer {
     return [];
   }
 
-  accept(socket: Socket, first: Buffer, facts: ConnectionInfo): void {
-    this.#facts = facts;
+  accept(socket: Socket, first: Buffer, connectionInfo: ConnectionInfo): void {
+    this.#connectionInfo = connectionInfo;
     this.#server.emit("connection", unread(socket, first));
   }
 
@@ -150,7 +155,7 @@ interface Http2ExchangeOptions {
   readonly rawHeaders: readonly string[];
   readonly bodies: BodyLimits;
   readonly answers: ByteBudget;
-  readonly waits: Http2Waits;
+  readonly waits: Http2Timeouts;
 }
 
 class Http2Exchange implements ServerExchange {
@@ -163,7 +168,7 @@ class Http2Exchange implements ServerExchange {
   readonly #stream: ServerHttp2Stream;
   readonly #bodies: BodyLimits;
   readonly #answers: ByteBudget;
-  readonly #waits: Http2Waits;
+  readonly #waits: Http2Timeouts;
   #isReadInParts = false;
 
   constructor(stream: ServerHttp2Stream, options: Http2ExchangeOptions) {
@@ -359,5 +364,5 @@ function withoutPseudoHeaders(rawHeaders: readonly string[]): string[] {
     const name = rawHeaders[i] as string;
     if (!name.startsWith(":")) headers.push(name, rawHeaders[i + 1] as string);
   }
-  return tidyFields(headers);
+  return normalizeHeaderFields(headers);
 }

@@ -2,7 +2,7 @@
 import { findHeader } from "#runtime/submit/header-fields";
 
 /** Normalises the fields to their HTTP/1.1 form: trims the values, and joins the cookies. */
-export function tidyFields(fields: readonly string[]): string[] {
+export function normalizeHeaderFields(fields: readonly string[]): string[] {
   const tidy: string[] = [];
   let cookieAt = -1;
   for (let i = 0; i + 1 < fields.length; i += 2) {

@@ -1,27 +1,31 @@
 import { notImplemented, planningError } from "../query-error.ts";
 import { INT64 } from "./arrow-type.ts";
-import { REFUSED_FUNCTIONS, SECOND_NAMES } from "./functions/function-names.ts";
+import { FUNCTION_ALIASES, REFUSED_FUNCTIONS } from "./functions/function-names.ts";
 import { findFunction } from "./functions/function-table.ts";
-import { momentOf, SPECIAL_FUNCTIONS } from "./functions/special-functions.ts";
-import type { Scope } from "./scope.ts";
-import type { Call, Expression, Order, Window } from "./syntax.ts";
-import { exactSql, type Typed } from "./typed.ts";
+import { SPECIAL_FUNCTIONS, translateCurrentTime } from "./functions/special-functions.ts";
+import type { NameScope } from "./scope.ts";
+import type { Expression, FunctionCall, SortKey, WindowSpec } from "./syntax.ts";
+import { exactSql, type TypedExpression } from "./typed.ts";
 
-type Translate = (expression: Expression, scope: Scope) => Typed;
+type Translate = (expression: Expression, scope: NameScope) => TypedExpression;
 
 const PRINTED_WITH_BRACKETS = new Set(["array_element", "array_slice"]);
 const UNBOUNDED = "UNBOUNDED PRECEDING";
 
 /** Translates a function call with its arguments and its clauses, such as FILTER and OVER. */
-export function translateCall(call: Call, scope: Scope, translate: Translate): Typed {
-  const name = firstNameOf(call.name);
+export function translateCall(
+  call: FunctionCall,
+  scope: NameScope,
+  translate: Translate,
+): TypedExpression {
+  const name = canonicalNameOf(call.name);
   const over = call.over === undefined ? undefined : windowOf(call.over, scope);
-  const around = new Surroundings({ ...call, over }, scope, translate);
+  const clauses = new CallClauses({ ...call, over }, scope, translate);
   const parameters = call.parameters.map((parameter) => translate(parameter, scope));
-  const print: Typed["print"] = (style) => {
+  const print: TypedExpression["print"] = (style) => {
     if (PRINTED_WITH_BRACKETS.has(call.name)) {
-      const [subject, ...places] = parameters.map((parameter) => parameter.print(style));
-      return `${subject}[${places.join(":")}]`;
+      const [subject, ...indexes] = parameters.map((parameter) => parameter.print(style));
+      return `${subject}[${indexes.join(":")}]`;
     }
     // If a function is called by an alias, its arguments are printed in full.
     const inner = name === call.name ? style : "full";
@@ -29,20 +33,21 @@ export function translateCall(call: Call, scope: Scope, translate: Translate): T
     const separator = style === "full" ? ", " : ",";
     const inside = call.isStar ? "*" : list.join(separator);
     const distinct = call.isDistinct ? "DISTINCT " : "";
-    return `${call.name}(${distinct}${inside})${around.print(style)}`;
+    return `${call.name}(${distinct}${inside})${clauses.print(style)}`;
   };
   if (call.isStar) {
     if (name !== "count") throw unknownFunction(`${call.name}(*)`);
-    return { sql: around.apply("@count(*)"), type: INT64, print, isExact: true };
+    return { sql: clauses.apply("@count(*)"), type: INT64, print, isExact: true };
   }
-  const moment = parameters.length === 0 ? momentOf(name, scope.context.nowMs) : undefined;
+  const moment =
+    parameters.length === 0 ? translateCurrentTime(name, scope.context.nowMs) : undefined;
   if (moment !== undefined) return { print, ...moment };
   const [first, ...others] = parameters;
   const special = SPECIAL_FUNCTIONS.get(name);
   if (special !== undefined && first !== undefined) {
     return { print, ...special([first, ...others], name, scope.context.nowMs) };
   }
-  const given = call.isWithinGroup ? [...around.ordered(), ...parameters] : parameters;
+  const given = call.isWithinGroup ? [...clauses.ordered(), ...parameters] : parameters;
   const found = findFunction(name, given, over !== undefined);
   if (found === undefined) throw unknownFunction(call.name);
   if (!found.isAggregate && (over !== undefined || call.filter !== undefined || call.isDistinct)) {
@@ -50,14 +55,14 @@ export function translateCall(call: Call, scope: Scope, translate: Translate): T
   }
   const { reading } = scope.context;
   reading.valueBytes = Math.max(reading.valueBytes, bytesMadeBy(name, parameters));
-  return { sql: around.apply(found.sql), type: found.type, print };
+  return { sql: clauses.apply(found.sql), type: found.type, print };
 }
 
 /**
  * Returns a lower bound on the size of a value whose length is a constant, as in `repeat` or
  * `range`, and otherwise 0.
  */
-function bytesMadeBy(name: string, parameters: readonly Typed[]): number {
+function bytesMadeBy(name: string, parameters: readonly TypedExpression[]): number {
   const [first = 0, count = 0, step = 1] = parameters.map(({ isNumber, sql }) =>
     isNumber === true ? Number(sql) : Number.NaN,
   );
@@ -68,15 +73,15 @@ function bytesMadeBy(name: string, parameters: readonly Typed[]): number {
   return Number.isFinite(length) ? length * BigInt64Array.BYTES_PER_ELEMENT : 0;
 }
 
-function firstNameOf(name: string): string {
-  const known = SECOND_NAMES.get(name);
+function canonicalNameOf(name: string): string {
+  const known = FUNCTION_ALIASES.get(name);
   if (known !== undefined || !name.startsWith("list_")) return known ?? name;
   const inArrays = name.replace("list_", "array_");
-  return SECOND_NAMES.get(inArrays) ?? inArrays;
+  return FUNCTION_ALIASES.get(inArrays) ?? inArrays;
 }
 
 function unknownFunction(name: string): Error {
-  const instead = REFUSED_FUNCTIONS.get(firstNameOf(name));
+  const instead = REFUSED_FUNCTIONS.get(canonicalNameOf(name));
   if (instead !== undefined) {
     return notImplemented(`there is no function '${name}' here: ${instead}`);
   }
@@ -84,7 +89,7 @@ function unknownFunction(name: string): Error {
 }
 
 /** Resolves a window that refers to a named window. */
-function windowOf(window: Window, scope: Scope): Window {
+function windowOf(window: WindowSpec, scope: NameScope): WindowSpec {
   if (window.name === undefined) return window;
   const named = scope.windows.get(window.name);
   if (named === undefined) {
@@ -99,20 +104,20 @@ function windowOf(window: Window, scope: Scope): Window {
   };
 }
 
-interface TranslatedOrder extends Order {
-  readonly value: Typed;
+interface TranslatedOrder extends SortKey {
+  readonly value: TypedExpression;
 }
 
 /** The clauses of a function call apart from its arguments: ORDER BY, FILTER and OVER. */
-class Surroundings {
-  readonly #call: Call;
+class CallClauses {
+  readonly #call: FunctionCall;
   readonly #orders: readonly TranslatedOrder[];
-  readonly #filter: Typed | undefined;
-  readonly #partitions: readonly Typed[];
+  readonly #filter: TypedExpression | undefined;
+  readonly #partitions: readonly TypedExpression[];
   readonly #windowOrders: readonly TranslatedOrder[];
 
-  constructor(call: Call, scope: Scope, translate: Translate) {
-    const translateOrders = (orders: readonly Order[]): readonly TranslatedOrder[] =>
+  constructor(call: FunctionCall, scope: NameScope, translate: Translate) {
+    const translateOrders = (orders: readonly SortKey[]): readonly TranslatedOrder[] =>
       orders.map((order) => ({ ...order, value: translate(order.expression, scope) }));
     this.#call = call;
     this.#orders = translateOrders(call.orderBy);
@@ -122,7 +127,7 @@ class Surroundings {
   }
 
   /** Returns the expression by which WITHIN GROUP orders, which is the function's input. */
-  ordered(): readonly Typed[] {
+  ordered(): readonly TypedExpression[] {
     const [order] = this.#orders;
     if (order === undefined || order.isDescending || this.#orders.length > 1) {
       throw planningError("WITHIN GROUP needs one ascending order");
@@ -165,7 +170,7 @@ class Surroundings {
     return ` OVER (${parts.join(" ")})`;
   }
 
-  print(style: Parameters<Typed["print"]>[0]): string {
+  print(style: Parameters<TypedExpression["print"]>[0]): string {
     const filter = this.#filter === undefined ? "" : ` FILTER (WHERE ${this.#filter.print(style)})`;
     const orders = printOrders(this.#orders, style);
     const { isWithinGroup, over } = this.#call;
@@ -211,7 +216,7 @@ function printOrders(orders: readonly TranslatedOrder[], style: "name" | "full")
   return orders.map((order) => `${order.value.print(style)} ${directionOf(order)}`).join(", ");
 }
 
-function directionOf({ isDescending, isNullsFirst }: Order): string {
+function directionOf({ isDescending, isNullsFirst }: SortKey): string {
   return `${isDescending ? "DESC" : "ASC"} NULLS ${isNullsFirst ? "FIRST" : "LAST"}`;
 }
 
@@ -219,9 +224,11 @@ function directionOf({ isDescending, isNullsFirst }: Order): string {
  * Returns an ORDER BY with explicit direction and null order, so that the engine's defaults do not
  * apply.
  */
-export function orderSql(orders: readonly (Order & { readonly value: Typed })[]): string {
+export function orderSql(
+  orders: readonly (SortKey & { readonly value: TypedExpression })[],
+): string {
   // A bare number would mean the position of a column.
-  const sqlOf = ({ value }: { readonly value: Typed }): string =>
+  const sqlOf = ({ value }: { readonly value: TypedExpression }): string =>
     value.isNumber === true ? exactSql(value) : value.sql;
   return `ORDER BY ${orders.map((order) => `${sqlOf(order)} ${directionOf(order)}`).join(", ")}`;
 }

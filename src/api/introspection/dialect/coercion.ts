@@ -17,7 +17,7 @@ import {
   UTF8_VIEW,
 } from "./arrow-type.ts";
 import { convert } from "./conversion.ts";
-import { exactSql, type Typed } from "./typed.ts";
+import { exactSql, type TypedExpression } from "./typed.ts";
 
 const NUMBERS = new Set(["integer", "float", "decimal"]);
 const BITS_MAX = 64;
@@ -132,7 +132,11 @@ function commonWithText(
  * @param what the expression, for the error message
  * @throws QueryError if they have no common type
  */
-export function unify(values: readonly Typed[], what: string, textWins = false): readonly Typed[] {
+export function unify(
+  values: readonly TypedExpression[],
+  what: string,
+  textWins = false,
+): readonly TypedExpression[] {
   let type: ArrowType = NULL;
   for (const value of values) {
     const common = commonType(type, value.type, textWins);
@@ -146,7 +150,7 @@ export function unify(values: readonly Typed[], what: string, textWins = false):
   return values.map((value) => ({ ...convertedTo(value, type), print: value.print }));
 }
 
-function convertedTo(value: Typed, type: ArrowType): Typed {
+function convertedTo(value: TypedExpression, type: ArrowType): TypedExpression {
   const converted = convert(value, type);
   return { ...converted, sql: exactSql(converted), isExact: true };
 }
@@ -156,8 +160,8 @@ function convertedTo(value: Typed, type: ArrowType): Typed {
  * stay unconverted wherever possible, so that the engine can skip data that does not match.
  */
 export function alignForComparison(
-  left: Typed,
-  right: Typed,
+  left: TypedExpression,
+  right: TypedExpression,
   operator: string,
 ): readonly [string, string] {
   const types: readonly [ArrowType, ArrowType] = [left.type, right.type];
@@ -177,7 +181,7 @@ export function alignForComparison(
         `${left.type.name} ${operator} ${right.type.name}`,
     );
   }
-  const sqlOf = (value: Typed): string => {
+  const sqlOf = (value: TypedExpression): string => {
     return isSameEngine(value.type, type) ? value.sql : exactSql(convert(value, type));
   };
   return [sqlOf(left), sqlOf(right)];
@@ -191,7 +195,7 @@ function isSameEngine(left: ArrowType, right: ArrowType): boolean {
  * Converts a JSON value for a comparison with `type`. A JSON value that does not convert becomes
  * null, so it is not equal.
  */
-function jsonAs(value: Typed, type: ArrowType): string {
+function jsonAs(value: TypedExpression, type: ArrowType): string {
   if (type.kind === "text" || type.kind === "json") return `(${value.sql} ->> '$')`;
   return convert(value, isNumeric(type) ? FLOAT64 : type, { isTry: true }).sql;
 }

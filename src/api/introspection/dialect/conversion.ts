@@ -1,7 +1,7 @@
 import { planningError, QueryError } from "../query-error.ts";
 import { type ArrowType, FLOAT64, type TimeUnit, type TypeKind, UTF8 } from "./arrow-type.ts";
 import { intervalSql, timestampText } from "./time-text.ts";
-import { exact, exactSql, quoteText, type Typed } from "./typed.ts";
+import { exactSql, quoteText, type TypedExpression, withExactType } from "./typed.ts";
 
 /** Units per second. */
 const PER_SECOND: Readonly<Record<TimeUnit, number>> = { s: 1, ms: 1e3, µs: 1e6, ns: 1e9 };
@@ -20,7 +20,11 @@ export interface ConversionOptions {
  *
  * @throws QueryError if the types have no conversion, or if a constant does not convert
  */
-export function convert(value: Typed, type: ArrowType, options: ConversionOptions = {}): Typed {
+export function convert(
+  value: TypedExpression,
+  type: ArrowType,
+  options: ConversionOptions = {},
+): TypedExpression {
   if (value.type.name === type.name) return value;
   const { print } = value;
   if (value.type.kind === "null") {
@@ -52,7 +56,7 @@ function failed(value: string, type: ArrowType): Error {
   return new ConstantError("QUERY_FAILED", `Datafusion error: Arrow error: Cast error: ${detail}`);
 }
 
-type Conversion = (value: Typed, type: ArrowType, options: ConversionOptions) => string;
+type Conversion = (value: TypedExpression, type: ArrowType, options: ConversionOptions) => string;
 
 const asItIs: Conversion = ({ sql }) => sql;
 /** Uses the engine's own CAST. */
@@ -142,16 +146,16 @@ function castTo(sql: string, type: ArrowType): string {
   return `CAST(${sql} AS ${type.engine})`;
 }
 
-function listAsText(value: Typed, type: ArrowType): string {
+function listAsText(value: TypedExpression, type: ArrowType): string {
   const item = value.type.item ?? UTF8;
-  const variable: Typed = { sql: "item", type: item, print: value.print, isExact: true };
+  const variable: TypedExpression = { sql: "item", type: item, print: value.print, isExact: true };
   const text = convert(variable, type).sql;
   const texts = `list_transform(${exactSql(value)}, lambda item: coalesce(${text}, ''))`;
   return `('[' || array_to_string(${texts}, ', ') || ']')`;
 }
 
 /** Formats a timestamp with as many fractional digits as it needs: zero, three or six. */
-function timestampAsText(value: Typed): string {
+function timestampAsText(value: TypedExpression): string {
   const sql = `CAST(${exactSql(value)} AS TIMESTAMP)`;
   const zone = value.type.zone === undefined ? "" : "Z";
   return (
@@ -161,7 +165,7 @@ function timestampAsText(value: Typed): string {
   );
 }
 
-function durationAsText(value: Typed): string {
+function durationAsText(value: TypedExpression): string {
   const micros = `epoch_us(${exactSql(value)})`;
   const digits = Math.log10(PER_SECOND[value.type.unit ?? "ms"]);
   const seconds = `CAST(${micros} % 60000000 AS DOUBLE) / ${MICROS_PER_SECOND}`;
@@ -172,7 +176,7 @@ function durationAsText(value: Typed): string {
 }
 
 /** Returns the SQL for the number of time units since 1970, or in a duration. */
-function countOf(value: Typed): string {
+function countOf(value: TypedExpression): string {
   const { unit = "ms" } = value.type;
   const micros = `epoch_us(${exactSql(value)})`;
   return unit === "ns"
@@ -184,7 +188,7 @@ function countOf(value: Typed): string {
  * Converts text to an integer. It checks the format first, because the engine would round `5.7`.
  */
 function integerOfText(
-  { sql, constant }: Typed,
+  { sql, constant }: TypedExpression,
   type: ArrowType,
   { isTry }: ConversionOptions,
 ): string {
@@ -204,7 +208,7 @@ const TRUE_WORDS = ["true", "t", "yes", "y", "on", "1"];
 const FALSE_WORDS = ["false", "f", "no", "n", "off", "0"];
 
 function booleanOfText(
-  { sql, constant }: Typed,
+  { sql, constant }: TypedExpression,
   type: ArrowType,
   { isTry }: ConversionOptions,
 ): string {
@@ -223,7 +227,7 @@ function booleanOfText(
   );
 }
 
-function dateOfText({ sql, constant }: Typed, type: ArrowType): string {
+function dateOfText({ sql, constant }: TypedExpression, type: ArrowType): string {
   if (constant === undefined) return castTo(`CAST(${sql} AS TIMESTAMP)`, type);
   const [, year, month, day] = /^(\d{4})-?(\d\d?)-?(\d\d?)(?:$|[T ])/.exec(constant) ?? [];
   if (day === undefined) throw failed(constant, type);
@@ -251,23 +255,23 @@ function scaled(sql: string, unit: TimeUnit): string {
 }
 
 /** Converts the items of a list, or wraps a single value in a list. */
-function listOfItems(value: Typed, type: ArrowType): string | undefined {
+function listOfItems(value: TypedExpression, type: ArrowType): string | undefined {
   const { item: from } = value.type;
   const { item: to } = type;
   if (to === undefined) return undefined;
-  if (from === undefined) return `[${exact(convert(value, to)).sql}]`;
+  if (from === undefined) return `[${withExactType(convert(value, to)).sql}]`;
   if (from.kind === "null") return castTo(value.sql, type);
   if (from.engine === to.engine) return value.sql;
-  const variable: Typed = { sql: "item", type: from, print: value.print, isExact: true };
+  const variable: TypedExpression = { sql: "item", type: from, print: value.print, isExact: true };
   return `list_transform(${exactSql(value)}, lambda item: ${exactSql(convert(variable, to))})`;
 }
 
 /** Converts a value to text, for `||` and `concat`. */
-export function asText(value: Typed): Typed {
+export function asText(value: TypedExpression): TypedExpression {
   return value.type.kind === "text" ? value : { ...convert(value, UTF8), print: value.print };
 }
 
 /** Converts a number to Float64, for mathematical functions. */
-export function asFloat(value: Typed): Typed {
-  return exact(convert(value, FLOAT64));
+export function asFloat(value: TypedExpression): TypedExpression {
+  return withExactType(convert(value, FLOAT64));
 }

@@ -1,9 +1,9 @@
 import { executionError, notImplemented, sqlError } from "../query-error.ts";
 import type { StatementReader } from "./statement-reader.ts";
-import type { Call, Expression, Frame, Order, Window } from "./syntax.ts";
+import type { Expression, FunctionCall, SortKey, WindowFrame, WindowSpec } from "./syntax.ts";
 
 /** The precedence of operators, as in PostgreSQL. A higher number binds more tightly. */
-const STRENGTH = {
+const PRECEDENCE = {
   or: 10,
   and: 20,
   not: 30,
@@ -22,20 +22,20 @@ const STRENGTH = {
 
 const COMPARISONS = ["=", "==", "<>", "!=", "<", ">", "<=", ">="];
 const OPERATORS: ReadonlyMap<string, number> = new Map([
-  ...COMPARISONS.map((symbol) => [symbol, STRENGTH.comparison] as const),
+  ...COMPARISONS.map((symbol) => [symbol, PRECEDENCE.comparison] as const),
   ...["||", "<<", ">>", "&", "|", "->", "->>", "#>", "#>>", "@>", "<@", "&&", "?", "?|", "?&"].map(
-    (symbol) => [symbol, STRENGTH.other] as const,
+    (symbol) => [symbol, PRECEDENCE.other] as const,
   ),
   ...["~", "!~", "~*", "!~*", "~~", "!~~", "~~*", "!~~*", "^@"].map(
-    (symbol) => [symbol, STRENGTH.other] as const,
+    (symbol) => [symbol, PRECEDENCE.other] as const,
   ),
-  ["#", STRENGTH.xor],
-  ["+", STRENGTH.sum],
-  ["-", STRENGTH.sum],
-  ["*", STRENGTH.product],
-  ["/", STRENGTH.product],
-  ["%", STRENGTH.product],
-  ["^", STRENGTH.power],
+  ["#", PRECEDENCE.xor],
+  ["+", PRECEDENCE.sum],
+  ["-", PRECEDENCE.sum],
+  ["*", PRECEDENCE.product],
+  ["/", PRECEDENCE.product],
+  ["%", PRECEDENCE.product],
+  ["^", PRECEDENCE.power],
 ]);
 
 /** Maximum number of chained operators. Each makes the syntax tree one level deeper. */
@@ -58,7 +58,7 @@ export function readExpression(reader: StatementReader, strength = 0): Expressio
 }
 
 /** Reads the sort keys that follow ORDER BY. */
-export function readOrders(reader: StatementReader): readonly Order[] {
+export function readOrders(reader: StatementReader): readonly SortKey[] {
   return reader.list(() => {
     const expression = readExpression(reader);
     const isDescending = reader.take("desc");
@@ -70,7 +70,7 @@ export function readOrders(reader: StatementReader): readonly Order[] {
 }
 
 /** Reads the parenthesized window definition after OVER. */
-export function readWindow(reader: StatementReader): Window {
+export function readWindow(reader: StatementReader): WindowSpec {
   return reader.within(() => {
     const isNamed = !["partition", "order", "rows", "range", "groups", ")"].some((text) =>
       reader.isNext(text),
@@ -84,14 +84,14 @@ export function readWindow(reader: StatementReader): Window {
   });
 }
 
-function readFrame(reader: StatementReader): Frame | undefined {
+function readFrame(reader: StatementReader): WindowFrame | undefined {
   const unit = (["rows", "range", "groups"] as const).find((word) => reader.take(word));
   if (unit === undefined) return undefined;
   const isBetween = reader.take("between");
   const start = readBound(reader);
   if (isBetween) reader.expect("and");
   const end = isBetween ? readBound(reader) : "CURRENT ROW";
-  return { unit: unit.toUpperCase() as Frame["unit"], start, end };
+  return { unit: unit.toUpperCase() as WindowFrame["unit"], start, end };
 }
 
 function readBound(reader: StatementReader): string {
@@ -117,8 +117,8 @@ function readPrefix(reader: StatementReader): Expression {
   }
   if (reader.isNext("(")) return readParentheses(reader);
   if (reader.take("[")) return callOf("make_array", readItems(reader));
-  if (reader.take("+")) return readExpression(reader, STRENGTH.product);
-  if (reader.take("-")) return negativeOf(readExpression(reader, STRENGTH.product));
+  if (reader.take("+")) return readExpression(reader, PRECEDENCE.product);
+  if (reader.take("-")) return negativeOf(readExpression(reader, PRECEDENCE.product));
   throw reader.unexpected("an expression");
 }
 
@@ -165,7 +165,7 @@ function readWord(reader: StatementReader): Expression {
 
 function readNot(reader: StatementReader): Expression {
   if (reader.take("exists")) return readExists(reader, true);
-  return { kind: "not", operand: readExpression(reader, STRENGTH.not) };
+  return { kind: "not", operand: readExpression(reader, PRECEDENCE.not) };
 }
 
 function readExists(reader: StatementReader, isNegated: boolean): Expression {
@@ -208,7 +208,7 @@ function readCase(reader: StatementReader): Expression {
   return { kind: "case", operand, branches, otherwise };
 }
 
-function callOf(name: string, parameters: readonly Expression[]): Call {
+function callOf(name: string, parameters: readonly Expression[]): FunctionCall {
   const plain = { isStar: false, isDistinct: false, orderBy: [], isWithinGroup: false };
   const bare = { filter: undefined, ignoresNulls: false, over: undefined };
   return { kind: "call", name, parameters, ...plain, ...bare };
@@ -231,7 +231,7 @@ function readCall(reader: StatementReader): Expression {
 }
 
 /** Reads a call's arguments and the closing parenthesis. */
-function readParameters(reader: StatementReader, name: string): Call {
+function readParameters(reader: StatementReader, name: string): FunctionCall {
   const call = callOf(name, []);
   if (reader.take("*", ")")) return { ...call, isStar: true };
   if (reader.take(")")) return call;
@@ -242,7 +242,7 @@ function readParameters(reader: StatementReader, name: string): Call {
   return { ...call, parameters, isDistinct, orderBy };
 }
 
-function readBehindCall(reader: StatementReader, call: Call): Expression {
+function readBehindCall(reader: StatementReader, call: FunctionCall): Expression {
   const isWithinGroup = reader.take("within", "group");
   const orderBy = isWithinGroup
     ? reader.within(() => {
@@ -263,7 +263,7 @@ function readBehindCall(reader: StatementReader, call: Call): Expression {
   return { ...call, isWithinGroup, orderBy, ignoresNulls, filter, over };
 }
 
-function readOver(reader: StatementReader): Window {
+function readOver(reader: StatementReader): WindowSpec {
   if (reader.isNext("(")) return readWindow(reader);
   return { name: reader.name(), partitionBy: [], orderBy: [], frame: undefined };
 }
@@ -273,7 +273,7 @@ function readOver(reader: StatementReader): Window {
  */
 const SPECIAL_CALLS: Readonly<Record<string, (reader: StatementReader) => Expression>> = {
   position: (reader) => {
-    const part = readExpression(reader, STRENGTH.like);
+    const part = readExpression(reader, PRECEDENCE.like);
     if (reader.take(",")) return callOf("position", [part, readExpression(reader)]);
     reader.expect("in");
     return callOf("strpos", [readExpression(reader), part]);
@@ -337,15 +337,15 @@ function readInfix(
   const token = reader.peek();
   if (token.kind === "word") return readWordInfix(reader, left, strength);
   if (token.kind !== "symbol") return undefined;
-  if (token.text === "::" && strength < STRENGTH.cast) {
+  if (token.text === "::" && strength < PRECEDENCE.cast) {
     reader.next();
     return { kind: "cast", operand: left, type: readShortType(reader), isTry: false };
   }
-  if (token.text === "[" && strength < STRENGTH.element) return readElement(reader, left);
+  if (token.text === "[" && strength < PRECEDENCE.element) return readElement(reader, left);
   const own = OPERATORS.get(token.text);
   if (own === undefined || own <= strength) return undefined;
   const operator = reader.next().text;
-  if (own === STRENGTH.comparison) {
+  if (own === PRECEDENCE.comparison) {
     const word = ["any", "some", "all"].find((each) => reader.isNext(each, "("));
     if (word !== undefined) return readQuantified(reader, left, operator);
   }
@@ -399,29 +399,29 @@ function readWordInfix(
   left: Expression,
   strength: number,
 ): Expression | undefined {
-  if (strength < STRENGTH.or && reader.isNext("or")) return readLogic(reader, left, "or");
-  if (strength < STRENGTH.and && reader.isNext("and")) return readLogic(reader, left, "and");
-  if (strength < STRENGTH.is && reader.take("is")) return readIs(reader, left);
-  if (strength < STRENGTH.zone && reader.take("at", "time", "zone")) {
-    return { kind: "zone", operand: left, zone: readExpression(reader, STRENGTH.zone) };
+  if (strength < PRECEDENCE.or && reader.isNext("or")) return readLogic(reader, left, "or");
+  if (strength < PRECEDENCE.and && reader.isNext("and")) return readLogic(reader, left, "and");
+  if (strength < PRECEDENCE.is && reader.take("is")) return readIs(reader, left);
+  if (strength < PRECEDENCE.zone && reader.take("at", "time", "zone")) {
+    return { kind: "zone", operand: left, zone: readExpression(reader, PRECEDENCE.zone) };
   }
-  if (strength >= STRENGTH.like) return undefined;
+  if (strength >= PRECEDENCE.like) return undefined;
   const isNegated = ["in", "between", "like", "ilike", "similar"].some((word) =>
     reader.isNext("not", word),
   );
   if (isNegated) reader.next();
   if (reader.take("in")) return readIn(reader, left, isNegated);
   if (reader.take("between")) {
-    const low = readExpression(reader, STRENGTH.like);
+    const low = readExpression(reader, PRECEDENCE.like);
     reader.expect("and");
-    const high = readExpression(reader, STRENGTH.like);
+    const high = readExpression(reader, PRECEDENCE.like);
     return { kind: "between", isNegated, operand: left, low, high };
   }
   const isSimilar = reader.take("similar", "to");
   const word = isSimilar ? "SIMILAR TO" : (["like", "ilike"] as const).find((x) => reader.take(x));
   if (word === undefined) return undefined;
   const operator = word === "SIMILAR TO" ? word : word === "like" ? "LIKE" : "ILIKE";
-  const pattern = readExpression(reader, STRENGTH.like);
+  const pattern = readExpression(reader, PRECEDENCE.like);
   if (reader.take("escape") && reader.next().text !== "\\") {
     throw executionError("LIKE has no other escape than the backslash");
   }
@@ -431,7 +431,7 @@ function readWordInfix(
 /** Reads a chain of AND or of OR into one flat list of operands, however long it is. */
 function readLogic(reader: StatementReader, left: Expression, kind: "and" | "or"): Expression {
   const operands = [left];
-  while (reader.take(kind)) operands.push(readExpression(reader, STRENGTH[kind]));
+  while (reader.take(kind)) operands.push(readExpression(reader, PRECEDENCE[kind]));
   return { kind, operands };
 }
 
@@ -445,7 +445,7 @@ function readIs(reader: StatementReader, operand: Expression): Expression {
     throw reader.unexpected("[NOT] NULL | TRUE | FALSE | UNKNOWN | DISTINCT FROM after IS");
   }
   const operator = isNegated ? "IS NOT DISTINCT FROM" : "IS DISTINCT FROM";
-  return { kind: "binary", operator, left: operand, right: readExpression(reader, STRENGTH.is) };
+  return { kind: "binary", operator, left: operand, right: readExpression(reader, PRECEDENCE.is) };
 }
 
 function readIn(reader: StatementReader, operand: Expression, isNegated: boolean): Expression {

@@ -11,31 +11,42 @@ import {
 import { translateCall } from "./call-translator.ts";
 import { alignForComparison, isNumeric, unify } from "./coercion.ts";
 import { convert } from "./conversion.ts";
-import { matchPattern, operate } from "./operators.ts";
-import type { Scope, TranslatedQuery } from "./scope.ts";
-import type { Between, Case, Expression, InList, InQuery, Is, Query } from "./syntax.ts";
+import { matchPattern, translateOperator } from "./operators.ts";
+import type { NameScope, TranslatedQuery } from "./scope.ts";
+import type {
+  BetweenExpression,
+  CaseExpression,
+  Expression,
+  InList,
+  InQuery,
+  IsExpression,
+  Query,
+} from "./syntax.ts";
 import { intervalName, intervalSql } from "./time-text.ts";
 import {
-  exact,
   exactSql,
   NULL_VALUE,
   numberValue,
   quoteText,
-  type Typed,
+  type TypedExpression,
   textValue,
+  withExactType,
 } from "./typed.ts";
 
 /** Translates an expression into the engine's SQL. */
-export function translate(expression: Expression, scope: Scope): Typed {
-  const translateKind = TRANSLATORS[expression.kind] as (from: Expression, scope: Scope) => Typed;
+export function translateExpression(expression: Expression, scope: NameScope): TypedExpression {
+  const translateKind = TRANSLATORS[expression.kind] as (
+    from: Expression,
+    scope: NameScope,
+  ) => TypedExpression;
   return translateKind(expression, scope);
 }
 
 const TRANSLATORS: {
   readonly [Kind in Expression["kind"]]: (
     expression: Extract<Expression, { readonly kind: Kind }>,
-    scope: Scope,
-  ) => Typed;
+    scope: NameScope,
+  ) => TypedExpression;
 } = {
   number: ({ text }) => numberValue(text),
   text: ({ value }) => textValue(value),
@@ -50,22 +61,27 @@ const TRANSLATORS: {
     return { sql: intervalSql(text), type: INTERVAL, print, isExact: true, constant: text };
   },
   column: ({ names }, scope) => scope.resolve(names),
-  call: (call, scope) => translateCall(call, scope, translate),
-  negative: ({ operand }, scope) => negate(translate(operand, scope)),
+  call: (call, scope) => translateCall(call, scope, translateExpression),
+  negative: ({ operand }, scope) => negate(translateExpression(operand, scope)),
   binary: ({ operator, left, right }, scope) =>
-    operate(operator, translate(left, scope), translate(right, scope)),
+    translateOperator(
+      operator,
+      translateExpression(left, scope),
+      translateExpression(right, scope),
+    ),
   not: (expression, scope) => {
-    const operand = condition(translate(expression.operand, scope), "NOT");
+    const operand = requireBoolean(translateExpression(expression.operand, scope), "NOT");
     return truth(`(NOT ${operand.sql})`, (style) => `NOT ${operand.print(style)}`);
   },
   and: ({ operands }, scope) => joinConditions(" AND ", operands, scope),
   or: ({ operands }, scope) => joinConditions(" OR ", operands, scope),
   is: translateIs,
   like: ({ operator, isNegated, ...expression }, scope) => {
-    const operand = translate(expression.operand, scope);
-    const pattern = translate(expression.pattern, scope);
+    const operand = translateExpression(expression.operand, scope);
+    const pattern = translateExpression(expression.pattern, scope);
     const words = `${isNegated ? "NOT " : ""}${operator}`;
-    const print: Typed["print"] = (s) => `${operand.print(s)} ${words} ${pattern.print(s)}`;
+    const print: TypedExpression["print"] = (s) =>
+      `${operand.print(s)} ${words} ${pattern.print(s)}`;
     return { ...matchPattern(operand, pattern, operator, isNegated), print };
   },
   between: translateBetween,
@@ -81,34 +97,34 @@ const TRANSLATORS: {
   },
   case: translateCase,
   cast: ({ operand: from, type: written, isTry }, scope) => {
-    const operand = translate(from, scope);
+    const operand = translateExpression(from, scope);
     const type = parseSqlType(written);
     const converted = convert(operand, type, { isTry, countsSeconds: true });
-    const print: Typed["print"] = (style) =>
+    const print: TypedExpression["print"] = (style) =>
       style === "name" ? operand.print(style) : `CAST(${operand.print(style)} AS ${type.name})`;
-    return { ...exact(converted), type, print };
+    return { ...withExactType(converted), type, print };
   },
   zone: translateZone,
 };
 
 /** Builds a boolean expression. */
-function truth(sql: string, print: Typed["print"]): Typed {
+function truth(sql: string, print: TypedExpression["print"]): TypedExpression {
   return { sql, type: BOOLEAN, print, isExact: true };
 }
 
-function translateInner(query: Query, scope: Scope): TranslatedQuery {
+function translateInner(query: Query, scope: NameScope): TranslatedQuery {
   return scope.context.translateQuery(query, scope.context, scope);
 }
 
 /** Translates a subquery that must have exactly one column. */
-function translateColumn(query: Query, scope: Scope, what: string) {
+function translateColumn(query: Query, scope: NameScope, what: string) {
   const { sql, columns } = translateInner(query, scope);
   const [column, ...others] = columns;
   if (column !== undefined && others.length === 0) return { sql, column };
   throw planningError(`${what} needs one column`);
 }
 
-function negate(operand: Typed): Typed {
+function negate(operand: TypedExpression): TypedExpression {
   const { type } = operand;
   const isSigned = isNumeric(type) && type.isSigned !== false;
   if (!isSigned && type.kind !== "interval" && type.kind !== "null") {
@@ -116,36 +132,45 @@ function negate(operand: Typed): Typed {
       "Unary operator '-' only supports signed numeric, interval and timestamp types",
     );
   }
-  const print: Typed["print"] = (style) => `(- ${operand.print(style)})`;
+  const print: TypedExpression["print"] = (style) => `(- ${operand.print(style)})`;
   return { sql: `(- ${exactSql(operand)})`, type, print };
 }
 
 /** @throws QueryError if the value is neither boolean nor null */
-export function condition(value: Typed, what: string): Typed {
+export function requireBoolean(value: TypedExpression, what: string): TypedExpression {
   if (value.type.kind === "boolean") return value;
   if (value.type.kind === "null") return { ...value, sql: "CAST(NULL AS BOOLEAN)" };
   throw invalidStatement(`'${what}' requires a boolean expression, got ${value.type.name}`);
 }
 
-function joinConditions(word: string, operands: readonly Expression[], scope: Scope): Typed {
-  const values = operands.map((operand) => condition(translate(operand, scope), word.trim()));
+function joinConditions(
+  word: string,
+  operands: readonly Expression[],
+  scope: NameScope,
+): TypedExpression {
+  const values = operands.map((operand) =>
+    requireBoolean(translateExpression(operand, scope), word.trim()),
+  );
   const sql = `(${values.map((value) => value.sql).join(word)})`;
   return truth(sql, (style) => values.map((value) => value.print(style)).join(word));
 }
 
-function translateIs({ operand, test, isNegated }: Is, scope: Scope): Typed {
-  const value = translate(operand, scope);
+function translateIs(
+  { operand, test, isNegated }: IsExpression,
+  scope: NameScope,
+): TypedExpression {
+  const value = translateExpression(operand, scope);
   const words = `IS ${isNegated ? "NOT " : ""}${test}`;
   const isOfNull = test === "NULL" || test === "UNKNOWN";
-  const subject = isOfNull ? value : condition(value, words);
+  const subject = isOfNull ? value : requireBoolean(value, words);
   const sql = `(${subject.sql} ${isOfNull ? words.replace("UNKNOWN", "NULL") : words})`;
   return truth(sql, (style) => `${value.print(style)} ${words}`);
 }
 
-function translateBetween(expression: Between, scope: Scope): Typed {
-  const operand = translate(expression.operand, scope);
-  const low = translate(expression.low, scope);
-  const high = translate(expression.high, scope);
+function translateBetween(expression: BetweenExpression, scope: NameScope): TypedExpression {
+  const operand = translateExpression(expression.operand, scope);
+  const low = translateExpression(expression.low, scope);
+  const high = translateExpression(expression.high, scope);
   const [lowOperand, lowSql] = alignForComparison(operand, low, ">=");
   const [highOperand, highSql] = alignForComparison(operand, high, "<=");
   const isSame = lowOperand === highOperand;
@@ -153,16 +178,16 @@ function translateBetween(expression: Between, scope: Scope): Typed {
     ? `(${lowOperand} BETWEEN ${lowSql} AND ${highSql})`
     : `(${lowOperand} >= ${lowSql} AND ${highOperand} <= ${highSql})`;
   const words = expression.isNegated ? "NOT BETWEEN" : "BETWEEN";
-  const print: Typed["print"] = (style) =>
+  const print: TypedExpression["print"] = (style) =>
     `${operand.print(style)} ${words} ${low.print(style)} AND ${high.print(style)}`;
   return truth(expression.isNegated ? `(NOT ${inside})` : inside, print);
 }
 
-function translateIn({ operand, values, isNegated }: InList, scope: Scope): Typed {
-  const subject = translate(operand, scope);
-  const items = values.map((value) => translate(value, scope));
+function translateIn({ operand, values, isNegated }: InList, scope: NameScope): TypedExpression {
+  const subject = translateExpression(operand, scope);
+  const items = values.map((value) => translateExpression(value, scope));
   const words = isNegated ? "NOT IN" : "IN";
-  const print: Typed["print"] = (style) => {
+  const print: TypedExpression["print"] = (style) => {
     const list = items.map((item) => item.print(style)).join(", ");
     return `${subject.print(style)} ${words} ${style === "name" ? list : `([${list}])`}`;
   };
@@ -179,24 +204,32 @@ function translateIn({ operand, values, isNegated }: InList, scope: Scope): Type
   }
 }
 
-function translateInQuery(expression: InQuery, scope: Scope): Typed {
-  const operand = translate(expression.operand, scope);
+function translateInQuery(expression: InQuery, scope: NameScope): TypedExpression {
+  const operand = translateExpression(expression.operand, scope);
   const { sql, column } = translateColumn(expression.query, scope, "InSubquery");
   const { comparison, isNegated } = expression;
   const words = isNegated ? "NOT IN" : "IN";
   const operator =
     comparison === undefined ? words : `${comparison.operator} ${comparison.isAll ? "ALL" : "ANY"}`;
-  const item: Typed = { sql: "", type: column.type, print: () => column.name, isExact: true };
+  const item: TypedExpression = {
+    sql: "",
+    type: column.type,
+    print: () => column.name,
+    isExact: true,
+  };
   // This call only throws the right error if the types cannot be compared.
   alignForComparison(operand, item, "IN");
   return truth(`(${operand.sql} ${operator} (${sql}))`, (s) => `${operand.print(s)} ${operator}`);
 }
 
-function translateCase({ operand, branches, otherwise }: Case, scope: Scope): Typed {
-  const subject = operand === undefined ? undefined : translate(operand, scope);
-  const conditions = branches.map(({ when }) => translate(when, scope));
-  const results = branches.map(({ result }) => translate(result, scope));
-  const last = otherwise === undefined ? undefined : translate(otherwise, scope);
+function translateCase(
+  { operand, branches, otherwise }: CaseExpression,
+  scope: NameScope,
+): TypedExpression {
+  const subject = operand === undefined ? undefined : translateExpression(operand, scope);
+  const conditions = branches.map(({ when }) => translateExpression(when, scope));
+  const results = branches.map(({ result }) => translateExpression(result, scope));
+  const last = otherwise === undefined ? undefined : translateExpression(otherwise, scope);
   const values = unify(last === undefined ? results : [...results, last], "CASE WHEN", true);
   const cases = conditions.map((value, index) => {
     const [left, right] =
@@ -205,7 +238,7 @@ function translateCase({ operand, branches, otherwise }: Case, scope: Scope): Ty
     return `WHEN ${test} THEN ${values[index]?.sql}`;
   });
   const end = last === undefined ? "" : ` ELSE ${values.at(-1)?.sql}`;
-  const print: Typed["print"] = (style) => {
+  const print: TypedExpression["print"] = (style) => {
     const parts = conditions.map(
       (value, index) => `WHEN ${value.print(style)} THEN ${results[index]?.print(style)} `,
     );
@@ -218,19 +251,23 @@ function translateCase({ operand, branches, otherwise }: Case, scope: Scope): Ty
 }
 
 /** CASE WHEN accepts numbers as conditions: every number but 0 is true. */
-function whenSql(value: Typed): string {
-  return isNumeric(value.type) ? `(${value.sql} <> 0)` : condition(value, "CASE WHEN").sql;
+function whenSql(value: TypedExpression): string {
+  return isNumeric(value.type) ? `(${value.sql} <> 0)` : requireBoolean(value, "CASE WHEN").sql;
 }
 
 function translateZone(
   expression: Extract<Expression, { readonly kind: "zone" }>,
-  scope: Scope,
-): Typed {
-  const operand = translate(expression.operand, scope);
-  const { constant } = translate(expression.zone, scope);
+  scope: NameScope,
+): TypedExpression {
+  const operand = translateExpression(expression.operand, scope);
+  const { constant } = translateExpression(expression.zone, scope);
   if (constant === undefined || !/^(?:utc|\+00:00|z)$/i.test(constant)) {
     throw notImplemented("times are shown in UTC only");
   }
   const type = timestamp("ns", constant);
-  return { ...exact(convert(convert(operand, TIMESTAMP), type)), type, print: operand.print };
+  return {
+    ...withExactType(convert(convert(operand, TIMESTAMP), type)),
+    type,
+    print: operand.print,
+  };
 }

@@ -1,13 +1,13 @@
 import { invalidStatement, planningError, sqlError } from "../query-error.ts";
 import { listOf, NULL } from "./arrow-type.ts";
-import { condition, translate } from "./expression-translator.ts";
+import { requireBoolean, translateExpression } from "./expression-translator.ts";
 import { findFunction } from "./functions/function-table.ts";
-import type { TableReading } from "./reading.ts";
+import type { TableReads } from "./reading.ts";
 import {
   columnValue,
   type KnownTable,
+  NameScope,
   type OutputColumn,
-  Scope,
   type ScopeColumn,
   type StatementContext,
 } from "./scope.ts";
@@ -19,7 +19,7 @@ export interface TranslatedTables {
   readonly sql: string;
   readonly columns: readonly ScopeColumn[];
   /** Set only if the clause is a single stored table. */
-  readonly reading?: TableReading | undefined;
+  readonly reading?: TableReads | undefined;
 }
 
 /** Gives each column a name that is unique in the engine, which ignores case. */
@@ -56,7 +56,7 @@ export function aliasColumns<Column extends Pick<OutputColumn, "name">>(
 export function translateTable(
   reference: TableReference,
   context: StatementContext,
-  outer: Scope | undefined,
+  outer: NameScope | undefined,
 ): TranslatedTables {
   switch (reference.kind) {
     case "table": {
@@ -74,7 +74,7 @@ export function translateTable(
       const { sql, columns } = context.translateQuery(
         reference.query,
         context,
-        outer ?? new Scope(context, []),
+        outer ?? new NameScope(context, []),
       );
       return derivedTable(`(${sql})`, columns, reference.alias, context);
     }
@@ -88,7 +88,7 @@ export function translateTable(
 function namedTable(
   table: KnownTable,
   alias: TableAlias | undefined,
-  reading?: TableReading,
+  reading?: TableReads,
 ): TranslatedTables {
   const name = alias?.name ?? table.qualifier;
   const engineAlias = quoteName(name.split(".").at(-1) ?? name);
@@ -139,9 +139,11 @@ function distinctNames(columns: readonly OutputColumn[]): readonly OutputColumn[
 function tableOfFunction(
   { name, parameters, alias }: Extract<TableReference, { readonly kind: "function" }>,
   context: StatementContext,
-  outer: Scope | undefined,
+  outer: NameScope | undefined,
 ): TranslatedTables {
-  const values = parameters.map((each) => translate(each, new Scope(context, [], outer)));
+  const values = parameters.map((each) =>
+    translateExpression(each, new NameScope(context, [], outer)),
+  );
   const isList = name === "unnest";
   const list = isList ? values[0] : findFunction(name, values, false);
   const isKnown = isList || name === "range" || name === "generate_series";
@@ -162,7 +164,7 @@ function tableOfFunction(
 function translateJoin(
   join: Join,
   context: StatementContext,
-  outer: Scope | undefined,
+  outer: NameScope | undefined,
 ): TranslatedTables {
   const left = translateTable(join.left, context, outer);
   const right = translateTable(join.right, context, outer);
@@ -170,11 +172,11 @@ function translateJoin(
   const keepsLeft = join.type === "LEFT SEMI JOIN" || join.type === "LEFT ANTI JOIN";
   const type = keepsLeft ? join.type.replace("LEFT ", "") : join.type;
   const shared = sharedColumns(join, left, right);
-  const scope = new Scope(context, [...left.columns, ...right.columns], outer);
+  const scope = new NameScope(context, [...left.columns, ...right.columns], outer);
   const conditions =
     join.on === undefined
       ? shared.map(([one, other]) => `${columnValue(one).sql} = ${columnValue(other).sql}`)
-      : [condition(translate(join.on, scope), "ON").sql];
+      : [requireBoolean(translateExpression(join.on, scope), "ON").sql];
   const hidden = new Set(shared.map(([, other]) => other));
   const columns = [
     ...left.columns,

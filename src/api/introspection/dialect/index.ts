@@ -7,8 +7,8 @@
 export type { ArrowType, TimeUnit } from "./arrow-type.ts";
 export { parseArrowType } from "./arrow-type.ts";
 export { parseQuery } from "./query-parser.ts";
-export type { Equality, Reading, TableReading } from "./reading.ts";
-export { conjuncts, isPlain, wholeNumber } from "./reading.ts";
+export type { ColumnEquality, StatementReads, TableReads } from "./reading.ts";
+export { conjuncts, isPlainSelect, wholeNumber } from "./reading.ts";
 export type { KnownTable } from "./scope.ts";
 export type { Expression, Query, Select, SelectItem } from "./syntax.ts";
 export type { ResultColumn, TranslatedStatement } from "./translate-statement.ts";

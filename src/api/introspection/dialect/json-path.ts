@@ -9,15 +9,19 @@ import {
   UINT64,
   UTF8,
 } from "./arrow-type.ts";
-import { quoteText, type Typed } from "./typed.ts";
+import { quoteText, type TypedExpression } from "./typed.ts";
 
-type Value = Omit<Typed, "print">;
+type Value = Omit<TypedExpression, "print">;
 
 /**
  * Returns the SQL that extracts a JSON member by a path of keys and indexes. Invalid JSON yields
  * null, where the engine would otherwise fail.
  */
-function member(document: Typed, path: readonly Typed[], operator: "->" | "->>"): string {
+function member(
+  document: TypedExpression,
+  path: readonly TypedExpression[],
+  operator: "->" | "->>",
+): string {
   if (!["text", "json", "null"].includes(document.type.kind)) {
     const detail = `expected string, got ${document.type.name}`;
     throw planningError(`Unexpected argument type: ${detail}`);
@@ -31,7 +35,7 @@ function member(document: Typed, path: readonly Typed[], operator: "->" | "->>")
 }
 
 /** Returns the JSON path step for a constant key or index, or "" if the value is not constant. */
-function stepOf({ constant, sql, isNumber, type }: Typed): string {
+function stepOf({ constant, sql, isNumber, type }: TypedExpression): string {
   if (constant !== undefined) return `."${escaped(constant)}"`;
   if (isNumber === true && type.kind === "integer")
     return sql.startsWith("-") ? `[#${sql}]` : `[${sql}]`;
@@ -42,7 +46,7 @@ function escaped(key: string): string {
   return key.replaceAll("\\", "\\\\").replaceAll('"', '\\"');
 }
 
-function stepSql({ sql, type }: Typed, known: string): string {
+function stepSql({ sql, type }: TypedExpression, known: string): string {
   if (known !== "") return quoteText(known);
   if (type.kind === "text") return `'."' || replace(${sql}, '"', '\\"') || '"'`;
   if (type.kind === "integer") return `'[' || ${sql} || ']'`;
@@ -51,7 +55,7 @@ function stepSql({ sql, type }: Typed, known: string): string {
 }
 
 /** Extracts a member as JSON, as `->` does. */
-export function jsonMember(document: Typed, path: readonly Typed[]): Value {
+export function jsonMember(document: TypedExpression, path: readonly TypedExpression[]): Value {
   return {
     sql: `CAST(${member(document, path, "->")} AS VARCHAR)`,
     type: JSON_VALUE,
@@ -60,11 +64,11 @@ export function jsonMember(document: Typed, path: readonly Typed[]): Value {
 }
 
 /** Extracts a member as text, as `->>` does. A string loses its quotes. */
-export function jsonText(document: Typed, path: readonly Typed[]): Value {
+export function jsonText(document: TypedExpression, path: readonly TypedExpression[]): Value {
   return { sql: member(document, path, "->>"), type: UTF8, isExact: true };
 }
 
-export function hasJsonKey(document: Typed, path: readonly Typed[]): Value {
+export function hasJsonKey(document: TypedExpression, path: readonly TypedExpression[]): Value {
   const sql = `coalesce(${member(document, path, "->")} IS NOT NULL, false)`;
   const known = `CASE WHEN ${document.sql} IS NOT NULL THEN ${sql} END`;
   return { sql: known, type: BOOLEAN, isExact: true };
@@ -74,7 +78,10 @@ export function hasJsonKey(document: Typed, path: readonly Typed[]): Value {
  * Returns a function that extracts a member with one of the given JSON types, and yields null for
  * other types.
  */
-function memberOf(kinds: string, type: ArrowType): (d: Typed, path: readonly Typed[]) => Value {
+function memberOf(
+  kinds: string,
+  type: ArrowType,
+): (d: TypedExpression, path: readonly TypedExpression[]) => Value {
   return (document, path) => {
     const value = member(document, path, "->");
     const text = `TRY(CAST(${member(document, path, "->>")} AS ${type.engine}))`;
@@ -82,7 +89,7 @@ function memberOf(kinds: string, type: ArrowType): (d: Typed, path: readonly Typ
   };
 }
 
-function lengthOf(document: Typed, path: readonly Typed[]): Value {
+function lengthOf(document: TypedExpression, path: readonly TypedExpression[]): Value {
   const value = member(document, path, "->");
   const sql =
     `CASE json_type(${value}) WHEN 'ARRAY' THEN json_array_length(${value}) ` +
@@ -90,13 +97,13 @@ function lengthOf(document: Typed, path: readonly Typed[]): Value {
   return { sql, type: UINT64 };
 }
 
-function keysOf(document: Typed, path: readonly Typed[]): Value {
+function keysOf(document: TypedExpression, path: readonly TypedExpression[]): Value {
   const value = member(document, path, "->");
   const sql = `CASE json_type(${value}) WHEN 'OBJECT' THEN json_keys(${value}) END`;
   return { sql, type: listOf(UTF8), isExact: true };
 }
 
-function itemsOf(document: Typed, path: readonly Typed[]): Value {
+function itemsOf(document: TypedExpression, path: readonly TypedExpression[]): Value {
   const value = member(document, path, "->");
   const items = `CAST(CAST(${value} AS JSON[]) AS VARCHAR[])`;
   const sql = `CASE json_type(${value}) WHEN 'ARRAY' THEN ${items} END`;
@@ -108,7 +115,7 @@ const NUMBERS = "'BIGINT', 'UBIGINT', 'HUGEINT'";
 /** The JSON functions. Each takes a document, and a path of keys and indexes. */
 export const JSON_FUNCTIONS: ReadonlyMap<
   string,
-  (document: Typed, path: readonly Typed[]) => Value
+  (document: TypedExpression, path: readonly TypedExpression[]) => Value
 > = new Map([
   ["json_get", jsonMember],
   ["json_get_json", (document, path) => ({ ...jsonMember(document, path), type: UTF8 })],

@@ -24,7 +24,7 @@ import {
 import { asFloat, asText, convert } from "./conversion.ts";
 import { hasJsonKey, jsonMember, jsonText } from "./json-path.ts";
 import { wholeDaysSql } from "./time-text.ts";
-import { exactSql, quoteText, type Typed } from "./typed.ts";
+import { exactSql, quoteText, type TypedExpression } from "./typed.ts";
 
 const COMPARISONS = new Set(["=", "!=", "<", ">", "<=", ">="]);
 const DISTINCTIONS = new Set(["IS DISTINCT FROM", "IS NOT DISTINCT FROM"]);
@@ -41,7 +41,11 @@ const BITS: Readonly<Record<string, string>> = { "&": "&", "|": "|", "<<": "<<",
 const DIGITS_OF_DIVISION = 4;
 
 /** Translates a binary operator. */
-export function operate(written: string, left: Typed, right: Typed): Typed {
+export function translateOperator(
+  written: string,
+  left: TypedExpression,
+  right: TypedExpression,
+): TypedExpression {
   const operator = written === "==" ? "=" : written === "<>" ? "!=" : written;
   const print = (style: "name" | "full"): string =>
     `${left.print(style)} ${operator === "#" ? "BIT_XOR" : operator} ${right.print(style)}`;
@@ -65,9 +69,9 @@ function unsupported(operator: string, left: ArrowType, right: ArrowType): Error
   return planningError(`Cannot coerce arithmetic expression ${detail}`);
 }
 
-type Value = Omit<Typed, "print">;
+type Value = Omit<TypedExpression, "print">;
 
-function calculate(operator: string, left: Typed, right: Typed): Value {
+function calculate(operator: string, left: TypedExpression, right: TypedExpression): Value {
   const isNull = left.type.kind === "null" || right.type.kind === "null";
   if (isNull || (isNumeric(left.type) && isNumeric(right.type))) {
     return calculateNumbers(operator, left, right);
@@ -77,7 +81,7 @@ function calculate(operator: string, left: Typed, right: Typed): Value {
   return value;
 }
 
-function calculateNumbers(operator: string, left: Typed, right: Typed): Value {
+function calculateNumbers(operator: string, left: TypedExpression, right: TypedExpression): Value {
   const known = commonType(left.type, right.type) ?? NULL;
   const type = known.kind === "null" ? INT64 : known;
   if (left.type.kind === "null" || right.type.kind === "null") {
@@ -99,7 +103,7 @@ function notZero(sql: string): string {
   return `(CASE WHEN ${sql} = 0 THEN ${failure} ELSE ${sql} END)`;
 }
 
-function calculateDecimals(operator: string, left: Typed, right: Typed): Value {
+function calculateDecimals(operator: string, left: TypedExpression, right: TypedExpression): Value {
   const [a, b] = [asDecimal(left.type), asDecimal(right.type)];
   const [leftScale, rightScale] = [a.scale ?? 0, b.scale ?? 0];
   const [leftDigits, rightDigits] = [a.precision ?? 0, b.precision ?? 0];
@@ -131,7 +135,7 @@ function calculateDecimals(operator: string, left: Typed, right: Typed): Value {
 }
 
 /** Casts an integer operand to the engine's 128-bit HUGEINT, which never overflows here. */
-function decimalSql(value: Typed): string {
+function decimalSql(value: TypedExpression): string {
   return value.type.kind === "decimal" ? exactSql(value) : `CAST(${value.sql} AS HUGEINT)`;
 }
 
@@ -139,7 +143,11 @@ function decimalSql(value: Typed): string {
  * Translates `+` and `-` on timestamps, dates, times and intervals. Returns undefined for an
  * unsupported combination.
  */
-function calculateTimes(operator: string, left: Typed, right: Typed): Value | undefined {
+function calculateTimes(
+  operator: string,
+  left: TypedExpression,
+  right: TypedExpression,
+): Value | undefined {
   if (operator !== "+" && operator !== "-") return undefined;
   const [one, other] = [left.type, right.type];
   const isLength = ({ kind }: ArrowType): boolean => kind === "interval" || kind === "duration";
@@ -164,7 +172,7 @@ function calculateTimes(operator: string, left: Typed, right: Typed): Value | un
 }
 
 /** Adds an interval to a date, or subtracts it. Any part of less than a day is ignored. */
-function shiftDate(operator: string, date: Typed, length: Typed): Value {
+function shiftDate(operator: string, date: TypedExpression, length: TypedExpression): Value {
   const days =
     length.constant === undefined
       ? `to_days(CAST(epoch_us(${length.sql}) // 86400000000 AS INTEGER))`
@@ -172,7 +180,7 @@ function shiftDate(operator: string, date: Typed, length: Typed): Value {
   return { sql: `CAST(${exactSql(date)} ${operator} ${days} AS DATE)`, type: DATE, isExact: true };
 }
 
-function difference(left: Typed, right: Typed): Value | undefined {
+function difference(left: TypedExpression, right: TypedExpression): Value | undefined {
   const isPoint = ({ kind }: ArrowType): boolean => kind === "timestamp" || kind === "date";
   if (!isPoint(left.type) || !isPoint(right.type)) return undefined;
   const isSame = left.type.name === right.type.name;
@@ -187,13 +195,18 @@ function difference(left: Typed, right: Typed): Value | undefined {
   return { sql: `to_microseconds(${micros})`, type: duration(unit), isExact: true };
 }
 
-function power(base: Typed, exponent: Typed): Typed {
+function power(base: TypedExpression, exponent: TypedExpression): TypedExpression {
   const sql = `power(${asFloat(base).sql}, ${asFloat(exponent).sql})`;
-  const print: Typed["print"] = (style) => `power(${base.print(style)},${exponent.print(style)})`;
+  const print: TypedExpression["print"] = (style) =>
+    `power(${base.print(style)},${exponent.print(style)})`;
   return { sql, type: FLOAT64, print, isExact: true };
 }
 
-function concatenate(left: Typed, right: Typed, print: Typed["print"]): Typed {
+function concatenate(
+  left: TypedExpression,
+  right: TypedExpression,
+  print: TypedExpression["print"],
+): TypedExpression {
   const [one, other] = [left.type.kind, right.type.kind];
   if (one === "list" || other === "list") return joinLists(left, right);
   const texts = [left, right].filter(({ type }) => type.kind === "text");
@@ -207,7 +220,7 @@ function concatenate(left: Typed, right: Typed, print: Typed["print"]): Typed {
   return { sql: `(${asText(left).sql} || ${asText(right).sql})`, type, print, isExact: true };
 }
 
-function joinLists(left: Typed, right: Typed): Typed {
+function joinLists(left: TypedExpression, right: TypedExpression): TypedExpression {
   const name =
     left.type.kind !== "list"
       ? "array_prepend"
@@ -220,11 +233,12 @@ function joinLists(left: Typed, right: Typed): Typed {
       : { ...value, sql: `[${exactSql(value)}]`, type: listOf(value.type), isExact: true },
   );
   const [one, other] = unify(lists, `'${name}'`);
-  const print: Typed["print"] = (style) => `${name}(${left.print(style)},${right.print(style)})`;
+  const print: TypedExpression["print"] = (style) =>
+    `${name}(${left.print(style)},${right.print(style)})`;
   return { sql: `(${one?.sql} || ${other?.sql})`, type: one?.type ?? NULL, print, isExact: true };
 }
 
-function textOrRefuse(value: Typed, other: Typed, operator: string): string {
+function textOrRefuse(value: TypedExpression, other: TypedExpression, operator: string): string {
   if (value.type.kind === "text" || value.type.kind === "null") return value.sql;
   if (value.type.kind === "json") return asText(value).sql;
   throw planningError(
@@ -233,7 +247,7 @@ function textOrRefuse(value: Typed, other: Typed, operator: string): string {
   );
 }
 
-function matchRegular(value: Typed, pattern: Typed, operator: string): Value {
+function matchRegular(value: TypedExpression, pattern: TypedExpression, operator: string): Value {
   const [valueSql, patternSql] = [
     textOrRefuse(value, pattern, operator),
     textOrRefuse(pattern, value, operator),
@@ -247,8 +261,8 @@ function matchRegular(value: Typed, pattern: Typed, operator: string): Value {
  * Translates LIKE, ILIKE and SIMILAR TO. In the first two, a backslash escapes the next character.
  */
 export function matchPattern(
-  value: Typed,
-  pattern: Typed,
+  value: TypedExpression,
+  pattern: TypedExpression,
   operator: "LIKE" | "ILIKE" | "SIMILAR TO",
   isNegated: boolean,
 ): Value {
@@ -290,10 +304,10 @@ function regularOf(pattern: string, operator: "LIKE" | "ILIKE"): string | undefi
 
 function operateOnBits(
   operator: string,
-  left: Typed,
-  right: Typed,
-  print: Typed["print"],
-): Typed | undefined {
+  left: TypedExpression,
+  right: TypedExpression,
+  print: TypedExpression["print"],
+): TypedExpression | undefined {
   if (operator !== "#" && BITS[operator] === undefined) return undefined;
   const [leftSql, rightSql] = [left, right].map((value) => {
     if (isNumeric(value.type) || value.type.kind === "null") return exactSql(convert(value, INT64));
@@ -310,12 +324,16 @@ function operateOnBits(
 }
 
 /** Translates the operators on lists and on JSON. */
-function operateOnParts(operator: string, left: Typed, right: Typed): Typed {
+function operateOnParts(
+  operator: string,
+  left: TypedExpression,
+  right: TypedExpression,
+): TypedExpression {
   const isContained = operator === "<@";
   if (isContained || operator === "@>") {
     const [list, part] = isContained ? [right, left] : [left, right];
     const [one, other] = unify([list, part], "'array_has_all'");
-    const print: Typed["print"] = (style) =>
+    const print: TypedExpression["print"] = (style) =>
       `array_has_all(${list.print(style)},${part.print(style)})`;
     return { sql: `list_has_all(${one?.sql}, ${other?.sql})`, type: BOOLEAN, print, isExact: true };
   }
@@ -330,7 +348,7 @@ function operateOnParts(operator: string, left: Typed, right: Typed): Typed {
  * Prints an operand of a JSON operator for a result column's name: columns without their table, and
  * constants as written.
  */
-function bareName(value: Typed): string {
+function bareName(value: TypedExpression): string {
   if (value.constant !== undefined) return quoteText(value.constant);
   if (value.isNumber === true) return value.sql;
   const name = value.print("name");

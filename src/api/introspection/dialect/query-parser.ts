@@ -13,7 +13,7 @@ import type {
   SelectItem,
   TableAlias,
   TableReference,
-  Window,
+  WindowSpec,
 } from "./syntax.ts";
 
 /**
@@ -98,7 +98,7 @@ function readSelect(reader: StatementReader): Select {
   const where = reader.take("where") ? readExpression(reader) : undefined;
   const groupBy = reader.take("group", "by") ? readGroupBy(reader) : NOT_GROUPED;
   const having = reader.take("having") ? readExpression(reader) : undefined;
-  const windows = new Map<string, Window>();
+  const windows = new Map<string, WindowSpec>();
   if (reader.take("window")) {
     reader.list(() => {
       const name = reader.name();

@@ -3,18 +3,18 @@ import { NULL } from "./arrow-type.ts";
 import { orderSql } from "./call-translator.ts";
 import { commonType, unify } from "./coercion.ts";
 import { convert } from "./conversion.ts";
-import { translate } from "./expression-translator.ts";
+import { translateExpression } from "./expression-translator.ts";
 import { aliasColumns, engineNames } from "./from-translator.ts";
 import {
   type KnownTable,
+  NameScope,
   type OutputColumn,
-  Scope,
   type StatementContext,
   type TranslatedQuery,
 } from "./scope.ts";
-import { atPlace, translateSelect } from "./select-translator.ts";
-import type { CommonTable, Expression, Order, Query, QueryBody } from "./syntax.ts";
-import { exactSql, quoteName, type Typed } from "./typed.ts";
+import { columnAtPosition, translateSelect } from "./select-translator.ts";
+import type { CommonTable, Expression, Query, QueryBody, SortKey } from "./syntax.ts";
+import { exactSql, quoteName, type TypedExpression } from "./typed.ts";
 
 /**
  * Translates a query into the engine's SQL.
@@ -24,7 +24,7 @@ import { exactSql, quoteName, type Typed } from "./typed.ts";
 export function translateQuery(
   query: Query,
   context: StatementContext,
-  outer?: Scope,
+  outer?: NameScope,
 ): TranslatedQuery {
   let inner = context;
   const definitions: string[] = [];
@@ -59,18 +59,22 @@ function translateCommonTable(
   if (refersToItself) {
     // A recursive table takes its column types from its non-recursive part.
     const aside = { ...context, reading: { tables: [], valueBytes: 0 } };
-    const start = translateQuery({ ...query, body: body.left }, aside, new Scope(aside, []));
+    const start = translateQuery({ ...query, body: body.left }, aside, new NameScope(aside, []));
     inner = {
       ...context,
       commonTables: new Map([...context.commonTables, [name, tableOf(start)]]),
     };
   }
-  const translated = translateQuery(query, inner, new Scope(inner, []));
+  const translated = translateQuery(query, inner, new NameScope(inner, []));
   return { table: tableOf(translated), sql: `${quoteName(engineName)} AS (${translated.sql})` };
 }
 
 /** Translates the body of a query together with its ORDER BY. */
-function translateBody(query: Query, context: StatementContext, outer?: Scope): TranslatedQuery {
+function translateBody(
+  query: Query,
+  context: StatementContext,
+  outer?: NameScope,
+): TranslatedQuery {
   const { body, orderBy } = query;
   if (body.kind === "select") return translateSelect(body, query, context, outer);
   const inner = translatePart(body, context, outer);
@@ -80,7 +84,7 @@ function translateBody(query: Query, context: StatementContext, outer?: Scope): 
     ...column,
     sql: `${name}.${quoteName(column.engineName)}`,
   }));
-  const scope = new Scope(context, columns, outer);
+  const scope = new NameScope(context, columns, outer);
   const orders = orderBy.map((order) => ({ ...order, value: orderValue(order, columns, scope) }));
   return {
     sql: `SELECT * FROM (${inner.sql}) AS ${name} ${orderSql(orders)}`,
@@ -89,16 +93,20 @@ function translateBody(query: Query, context: StatementContext, outer?: Scope): 
 }
 
 function orderValue(
-  { expression }: Order,
+  { expression }: SortKey,
   columns: readonly (OutputColumn & { readonly sql: string })[],
-  scope: Scope,
-): Typed {
-  const column = atPlace(expression, columns);
-  if (column === undefined) return translate(expression, scope);
+  scope: NameScope,
+): TypedExpression {
+  const column = columnAtPosition(expression, columns);
+  if (column === undefined) return translateExpression(expression, scope);
   return { sql: column.sql, type: column.type, print: () => column.name, isExact: true };
 }
 
-function translatePart(body: QueryBody, context: StatementContext, outer?: Scope): TranslatedQuery {
+function translatePart(
+  body: QueryBody,
+  context: StatementContext,
+  outer?: NameScope,
+): TranslatedQuery {
   switch (body.kind) {
     case "select":
       return translateSelect(body, undefined, context, outer);
@@ -107,9 +115,9 @@ function translatePart(body: QueryBody, context: StatementContext, outer?: Scope
     case "values":
       return translateValues(body.rows, context, outer);
     case "set": {
-      const place = outer ?? new Scope(context, []);
-      const left = translatePart(body.left, context, place);
-      const right = translatePart(body.right, context, place);
+      const scope = outer ?? new NameScope(context, []);
+      const left = translatePart(body.left, context, scope);
+      const right = translatePart(body.right, context, scope);
       if (left.columns.length !== right.columns.length) {
         throw invalidStatement(`${body.operator} queries have different number of columns`);
       }
@@ -143,7 +151,12 @@ function withTypes(
   const name = quoteName(context.newName("rows"));
   const items = query.columns.map((column, index) => {
     const sql = `${name}.${quoteName(column.engineName)}`;
-    const value: Typed = { sql, type: column.type, print: () => column.name, isExact: true };
+    const value: TypedExpression = {
+      sql,
+      type: column.type,
+      print: () => column.name,
+      isExact: true,
+    };
     const converted = exactSql(convert(value, columns[index]?.type ?? column.type));
     return `${converted} AS ${quoteName(column.engineName)}`;
   });
@@ -153,10 +166,10 @@ function withTypes(
 function translateValues(
   rows: readonly (readonly Expression[])[],
   context: StatementContext,
-  outer?: Scope,
+  outer?: NameScope,
 ): TranslatedQuery {
-  const scope = new Scope(context, [], outer);
-  const values = rows.map((row) => row.map((value) => translate(value, scope)));
+  const scope = new NameScope(context, [], outer);
+  const values = rows.map((row) => row.map((value) => translateExpression(value, scope)));
   const count = values[0]?.length ?? 0;
   if (values.some((row) => row.length !== count)) {
     throw invalidStatement("Inconsistent data length across values list");
@@ -183,7 +196,7 @@ function translateValues(
 function limitsOf({ limit, offset }: Query, context: StatementContext): string {
   const numberOf = (expression: Expression | undefined, word: string): string => {
     if (expression === undefined) return "";
-    const value = translate(expression, new Scope(context, []));
+    const value = translateExpression(expression, new NameScope(context, []));
     if (value.type.kind === "null") return "";
     if (value.type.kind !== "integer") {
       throw planningError(`Expected ${word} to be an integer or null, but got ${value.type.name}`);

@@ -1,24 +1,24 @@
-import type { Scope, ScopeColumn } from "./scope.ts";
+import type { NameScope, ScopeColumn } from "./scope.ts";
 import type { Expression, Query, Select } from "./syntax.ts";
 
 /**
  * The tables, columns and rows that a statement needs. They are recorded during translation, and
  * determine the scans.
  */
-export interface Reading {
+export interface StatementReads {
   /** An entry for each reference to a table. Common table expressions have no entry. */
-  readonly tables: TableReading[];
+  readonly tables: TableReads[];
   /** The size of the largest value that the statement is known to build, as with `repeat`. */
   valueBytes: number;
 }
 
 /** The columns and rows that one reference to a table needs. */
-export interface TableReading {
+export interface TableReads {
   readonly table: string;
   /** The columns that the statement names, or to which a star expands. */
   readonly columns: Set<string>;
   /** Rows that fail any of these equalities cannot affect the result. */
-  readonly equalities: Equality[];
+  readonly equalities: ColumnEquality[];
   /** Rows outside any of these ranges cannot affect the result. */
   readonly ranges: NumberRange[];
   /** The number of rows after which the scan may stop. */
@@ -26,7 +26,7 @@ export interface TableReading {
 }
 
 /** A condition that a column equals one of these strings. */
-export interface Equality {
+export interface ColumnEquality {
   readonly column: string;
   readonly values: readonly string[];
 }
@@ -42,7 +42,7 @@ export interface NumberRange {
  * Records the equalities and ranges of WHERE for pushdown to the scans. This is safe below any
  * join: a row that fails such a condition, or is absent, never passes WHERE.
  */
-export function noteEqualities(where: Expression | undefined, scope: Scope): void {
+export function noteEqualities(where: Expression | undefined, scope: NameScope): void {
   for (const condition of conjuncts(where)) {
     const [operand, values] = comparisonOf(condition);
     const column = ownColumn(operand, scope);
@@ -62,7 +62,7 @@ const RANGES = new Map<string, (value: number) => readonly [min: number, max: nu
   [">=", (value) => [value, Infinity]],
 ]);
 
-function noteRange(condition: Expression, scope: Scope): void {
+function noteRange(condition: Expression, scope: NameScope): void {
   if (condition.kind !== "binary") return;
   const column = ownColumn(condition.left, scope);
   const value = wholeNumber(condition.right);
@@ -82,7 +82,7 @@ export function conjuncts(condition: Expression | undefined): readonly Expressio
  * Returns the column that an expression names, if it belongs to this scope and not to an outer
  * scope.
  */
-function ownColumn(expression: Expression | undefined, scope: Scope): ScopeColumn | undefined {
+function ownColumn(expression: Expression | undefined, scope: NameScope): ScopeColumn | undefined {
   return expression?.kind === "column" ? scope.ownColumn(expression.names) : undefined;
 }
 
@@ -109,7 +109,7 @@ export function wholeNumber(expression: Expression | undefined): number | undefi
 }
 
 /** True if the SELECT has no DISTINCT, GROUP BY, HAVING, QUALIFY or WINDOW clause. */
-export function isPlain(select: Select): boolean {
+export function isPlainSelect(select: Select): boolean {
   return (
     select.distinct === undefined &&
     select.groupBy.form === "none" &&
@@ -127,7 +127,7 @@ export function rowsNeeded(select: Select, query: Query): number | undefined {
   const isRowWise = select.items.every(
     (item) => item.kind === "star" || ROW_WISE.has(item.expression.kind),
   );
-  if (!isPlain(select) || !isRowWise || select.where !== undefined || orderBy.length > 0) {
+  if (!isPlainSelect(select) || !isRowWise || select.where !== undefined || orderBy.length > 0) {
     return undefined;
   }
   const [rows, skipped] = [wholeNumber(limit), offset === undefined ? 0 : wholeNumber(offset)];

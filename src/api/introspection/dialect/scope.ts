@@ -1,8 +1,8 @@
 import { sqlError } from "../query-error.ts";
 import type { ArrowType } from "./arrow-type.ts";
-import type { Reading, TableReading } from "./reading.ts";
-import type { Query, Window } from "./syntax.ts";
-import type { Typed } from "./typed.ts";
+import type { StatementReads, TableReads } from "./reading.ts";
+import type { Query, WindowSpec } from "./syntax.ts";
+import type { TypedExpression } from "./typed.ts";
 
 /** A column that expressions can name. */
 export interface ScopeColumn {
@@ -13,7 +13,7 @@ export interface ScopeColumn {
   /** The column's value in the engine's SQL. */
   readonly sql: string;
   /** The table reference from which the column is read, if it belongs to a stored table. */
-  readonly source?: { readonly table: TableReading; readonly name: string };
+  readonly source?: { readonly table: TableReads; readonly name: string };
   readonly isWithheld?: boolean | undefined;
   /** True for the right column of a USING or NATURAL pair, which only a qualified name finds. */
   readonly isHidden?: boolean;
@@ -22,7 +22,7 @@ export interface ScopeColumn {
 }
 
 /** Returns the value of a column, and records that the column has to be read. */
-export function columnValue(column: ScopeColumn): Typed {
+export function columnValue(column: ScopeColumn): TypedExpression {
   const { sql, type, source, isWithheld = false } = column;
   source?.table.columns.add(source.name);
   return { sql, type, isExact: true, isWithheld, print: () => nameOf(column) };
@@ -66,42 +66,42 @@ export interface StatementContext {
   readonly findTable: (names: readonly string[]) => KnownTable;
   /** Generates a name that is unique within the statement. */
   readonly newName: (kind: string) => string;
-  readonly reading: Reading;
+  readonly reading: StatementReads;
   /** The time that every `now()` in the statement returns. */
   readonly nowMs: number;
   /** @param outer the scope that encloses the query */
   readonly translateQuery: (
     query: Query,
     context: StatementContext,
-    outer: Scope,
+    outer: NameScope,
   ) => TranslatedQuery;
 }
 
 /** The aliases of result columns, and whether they take precedence over the tables' columns. */
-export interface Aliases {
-  readonly values: ReadonlyMap<string, Typed>;
+export interface ResultAliases {
+  readonly values: ReadonlyMap<string, TypedExpression>;
   readonly comeFirst: boolean;
 }
 
-const NO_ALIASES: Aliases = { values: new Map(), comeFirst: false };
+const NO_ALIASES: ResultAliases = { values: new Map(), comeFirst: false };
 
 /**
  * Resolves the names that expressions can use in one part of a statement: the columns of its
  * tables, result aliases, and then the columns of enclosing queries.
  */
-export class Scope {
+export class NameScope {
   readonly context: StatementContext;
   readonly columns: readonly ScopeColumn[];
-  readonly windows: ReadonlyMap<string, Window>;
-  readonly #outer: Scope | undefined;
-  readonly #aliases: Aliases;
+  readonly windows: ReadonlyMap<string, WindowSpec>;
+  readonly #outer: NameScope | undefined;
+  readonly #aliases: ResultAliases;
 
   constructor(
     context: StatementContext,
     columns: readonly ScopeColumn[],
-    outer?: Scope,
-    windows: ReadonlyMap<string, Window> = new Map(),
-    aliases: Aliases = NO_ALIASES,
+    outer?: NameScope,
+    windows: ReadonlyMap<string, WindowSpec> = new Map(),
+    aliases: ResultAliases = NO_ALIASES,
   ) {
     this.context = context;
     this.columns = columns;
@@ -111,12 +111,12 @@ export class Scope {
   }
 
   /** Returns a copy of this scope that also resolves the aliases of result columns. */
-  withAliases(aliases: Aliases): Scope {
-    return new Scope(this.context, this.columns, this.#outer, this.windows, aliases);
+  withAliases(aliases: ResultAliases): NameScope {
+    return new NameScope(this.context, this.columns, this.#outer, this.windows, aliases);
   }
 
   /** @throws QueryError if the name is unknown or ambiguous */
-  resolve(names: readonly string[]): Typed {
+  resolve(names: readonly string[]): TypedExpression {
     const { values, comeFirst } = this.#aliases;
     const alias = names.length === 1 ? values.get(names[0] ?? "") : undefined;
     const own = comeFirst && alias !== undefined ? alias : (this.#find(names) ?? alias);
@@ -132,11 +132,11 @@ export class Scope {
    * Resolves a name for a subquery. Returns undefined if it is unknown, so that the error lists the
    * subquery's columns.
    */
-  resolveInner(names: readonly string[]): Typed | undefined {
+  resolveInner(names: readonly string[]): TypedExpression | undefined {
     return this.#find(names) ?? this.#outer?.resolveInner(names);
   }
 
-  #find(names: readonly string[]): Typed | undefined {
+  #find(names: readonly string[]): TypedExpression | undefined {
     const column = this.ownColumn(names);
     return column && columnValue(column);
   }

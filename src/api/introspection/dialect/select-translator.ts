@@ -1,21 +1,21 @@
 import { invalidStatement } from "../query-error.ts";
 import { orderSql } from "./call-translator.ts";
-import { condition, translate } from "./expression-translator.ts";
+import { requireBoolean, translateExpression } from "./expression-translator.ts";
 import { engineNames, translateTable } from "./from-translator.ts";
 import { noteEqualities, rowsNeeded } from "./reading.ts";
 import {
   columnValue,
   isSameTable,
-  Scope,
+  NameScope,
   type StatementContext,
   type TranslatedQuery,
 } from "./scope.ts";
-import type { Expression, GroupBy, Order, Query, Select, SelectItem } from "./syntax.ts";
-import { exactSql, quoteName, type Typed } from "./typed.ts";
+import type { Expression, GroupBy, Query, Select, SelectItem, SortKey } from "./syntax.ts";
+import { exactSql, quoteName, type TypedExpression } from "./typed.ts";
 
 interface Item {
   readonly name: string;
-  readonly value: Typed;
+  readonly value: TypedExpression;
   /** The source table, for a column that is selected unchanged. */
   readonly qualifier?: string | undefined;
   /** True if the statement gives the name as an alias. */
@@ -32,11 +32,11 @@ export function translateSelect(
   select: Select,
   query: Query | undefined,
   context: StatementContext,
-  outer: Scope | undefined,
+  outer: NameScope | undefined,
 ): TranslatedQuery {
   const tables = select.from.map((reference) => translateTable(reference, context, outer));
   const columns = tables.flatMap((table) => table.columns);
-  const scope = new Scope(context, columns, outer, select.windows);
+  const scope = new NameScope(context, columns, outer, select.windows);
   const items = select.items.flatMap((item) => translateItem(item, scope));
   if (items.length === 0) {
     throw invalidStatement("SELECT needs something to select");
@@ -73,9 +73,9 @@ export function translateSelect(
   };
 }
 
-function translateItem(item: SelectItem, scope: Scope): readonly Item[] {
+function translateItem(item: SelectItem, scope: NameScope): readonly Item[] {
   if (item.kind === "star") return expandStar(item.table, scope);
-  const value = translate(item.expression, scope);
+  const value = translateExpression(item.expression, scope);
   if (item.alias !== undefined) return [{ name: item.alias, value, isAlias: true }];
   if (item.expression.kind !== "column") return [{ name: value.print("name"), value }];
   const name = item.expression.names.at(-1) ?? "";
@@ -84,7 +84,7 @@ function translateItem(item: SelectItem, scope: Scope): readonly Item[] {
   return [{ name, value, qualifier }];
 }
 
-function expandStar(table: string | undefined, scope: Scope): readonly Item[] {
+function expandStar(table: string | undefined, scope: NameScope): readonly Item[] {
   const columns = scope.columns.filter(({ qualifier, isHidden }) =>
     table === undefined ? isHidden !== true : isSameTable(qualifier ?? "", table),
   );
@@ -102,33 +102,33 @@ function expandStar(table: string | undefined, scope: Scope): readonly Item[] {
 }
 
 function refuseSameNames(items: readonly Item[]): void {
-  const places = new Map<string, number>();
-  for (const [place, { name, qualifier }] of items.entries()) {
+  const positions = new Map<string, number>();
+  for (const [position, { name, qualifier }] of items.entries()) {
     const full = qualifier === undefined ? name : `${qualifier}.${name}`;
-    const earlier = places.get(full);
+    const earlier = positions.get(full);
     if (earlier !== undefined) {
       throw invalidStatement(
         "Projections require unique expression names but the expression " +
-          `"${full}" at position ${earlier} and "${full}" at position ${place} have the same ` +
+          `"${full}" at position ${earlier} and "${full}" at position ${position} have the same ` +
           'name. Consider aliasing ("AS") one of them.',
       );
     }
-    places.set(full, place);
+    positions.set(full, position);
   }
 }
 
-function distinctSql({ distinct }: Select, scope: Scope): string {
+function distinctSql({ distinct }: Select, scope: NameScope): string {
   if (distinct === undefined) return "";
   if (distinct.length === 0) return "DISTINCT ";
-  return `DISTINCT ON (${distinct.map((each) => translate(each, scope).sql).join(", ")}) `;
+  return `DISTINCT ON (${distinct.map((each) => translateExpression(each, scope).sql).join(", ")}) `;
 }
 
-function clause(word: string, expression: Expression | undefined, scope: Scope): string {
+function clause(word: string, expression: Expression | undefined, scope: NameScope): string {
   if (expression === undefined) return "";
-  return ` ${word} ${condition(translate(expression, scope), word).sql}`;
+  return ` ${word} ${requireBoolean(translateExpression(expression, scope), word).sql}`;
 }
 
-function groupSql({ form, sets }: GroupBy, items: readonly Item[], scope: Scope): string {
+function groupSql({ form, sets }: GroupBy, items: readonly Item[], scope: NameScope): string {
   if (form === "none") return "";
   if (form === "all") return " GROUP BY ALL";
   const groups = sets.map((set) => set.map((each) => groupValue(each, items, scope)).join(", "));
@@ -136,8 +136,9 @@ function groupSql({ form, sets }: GroupBy, items: readonly Item[], scope: Scope)
   return ` GROUP BY ${form} (${groups.map((group) => `(${group})`).join(", ")})`;
 }
 
-function groupValue(expression: Expression, items: readonly Item[], scope: Scope): string {
-  const value = atPlace(expression, items)?.value ?? translate(expression, scope);
+function groupValue(expression: Expression, items: readonly Item[], scope: NameScope): string {
+  const value =
+    columnAtPosition(expression, items)?.value ?? translateExpression(expression, scope);
   return value.isNumber === true ? exactSql(value) : value.sql;
 }
 
@@ -145,7 +146,7 @@ function groupValue(expression: Expression, items: readonly Item[], scope: Scope
  * Returns the result column that an integer literal refers to, as in `ORDER BY 2`, or undefined for
  * any other expression.
  */
-export function atPlace<Column>(
+export function columnAtPosition<Column>(
   expression: Expression,
   items: readonly Column[],
 ): Column | undefined {
@@ -156,10 +157,12 @@ export function atPlace<Column>(
   throw invalidStatement(`Order by column out of bounds, ${detail}`);
 }
 
-function ordersSql(orderBy: readonly Order[], items: readonly Item[], scope: Scope): string {
+function ordersSql(orderBy: readonly SortKey[], items: readonly Item[], scope: NameScope): string {
   if (orderBy.length === 0) return "";
   const orders = orderBy.map((order) => {
-    const value = atPlace(order.expression, items)?.value ?? translate(order.expression, scope);
+    const value =
+      columnAtPosition(order.expression, items)?.value ??
+      translateExpression(order.expression, scope);
     // Use the same SQL as in the select list, so that the engine recognises the expression.
     return { ...order, value: { ...value, sql: exactSql(value) } };
   });

@@ -10,41 +10,41 @@ export type Expression =
   | { readonly kind: "interval"; readonly text: string }
   /** A column reference. `names` has the schema and the table, if written, and then the column. */
   | { readonly kind: "column"; readonly names: readonly string[] }
-  | Call
+  | FunctionCall
   | { readonly kind: "negative"; readonly operand: Expression }
   | { readonly kind: "not"; readonly operand: Expression }
-  | Binary
+  | BinaryExpression
   /** AND and OR have two or more operands. */
   | { readonly kind: "and" | "or"; readonly operands: readonly Expression[] }
-  | Is
-  | Like
-  | Between
+  | IsExpression
+  | LikeExpression
+  | BetweenExpression
   | InList
   | InQuery
   | { readonly kind: "exists"; readonly query: Query; readonly isNegated: boolean }
   | { readonly kind: "subquery"; readonly query: Query }
-  | Case
-  | Cast
+  | CaseExpression
+  | CastExpression
   | { readonly kind: "zone"; readonly operand: Expression; readonly zone: Expression };
 
 /** A function call, with its arguments and clauses. */
-export interface Call {
+export interface FunctionCall {
   readonly kind: "call";
   readonly name: string;
   readonly parameters: readonly Expression[];
   /** True for `count(*)`. */
   readonly isStar: boolean;
   readonly isDistinct: boolean;
-  readonly orderBy: readonly Order[];
+  readonly orderBy: readonly SortKey[];
   /** The order was given by WITHIN GROUP. */
   readonly isWithinGroup: boolean;
   readonly filter: Expression | undefined;
   readonly ignoresNulls: boolean;
-  readonly over: Window | undefined;
+  readonly over: WindowSpec | undefined;
 }
 
 /** An operator between two operands. */
-export interface Binary {
+export interface BinaryExpression {
   readonly kind: "binary";
   readonly operator: string;
   readonly left: Expression;
@@ -52,7 +52,7 @@ export interface Binary {
 }
 
 /** An IS test, whose result is never null. */
-export interface Is {
+export interface IsExpression {
   readonly kind: "is";
   readonly test: "NULL" | "TRUE" | "FALSE" | "UNKNOWN";
   readonly isNegated: boolean;
@@ -60,7 +60,7 @@ export interface Is {
 }
 
 /** A match against a pattern with wildcards, or against a regular expression. */
-export interface Like {
+export interface LikeExpression {
   readonly kind: "like";
   readonly operator: "LIKE" | "ILIKE" | "SIMILAR TO";
   readonly isNegated: boolean;
@@ -69,7 +69,7 @@ export interface Like {
 }
 
 /** BETWEEN, which includes both bounds. */
-export interface Between {
+export interface BetweenExpression {
   readonly kind: "between";
   readonly isNegated: boolean;
   readonly operand: Expression;
@@ -95,7 +95,7 @@ export interface InQuery {
 }
 
 /** CASE, with an operand that is compared, or with conditions. */
-export interface Case {
+export interface CaseExpression {
   readonly kind: "case";
   readonly operand: Expression | undefined;
   readonly branches: readonly { readonly when: Expression; readonly result: Expression }[];
@@ -103,7 +103,7 @@ export interface Case {
 }
 
 /** CAST, TRY_CAST, `::` or a typed literal. */
-export interface Cast {
+export interface CastExpression {
   readonly kind: "cast";
   readonly operand: Expression;
   /** The target type as written, in lower case: `double precision`, `decimal(10,2)`, `int[]`. */
@@ -113,17 +113,17 @@ export interface Cast {
 }
 
 /** One sort key of ORDER BY. */
-export interface Order {
+export interface SortKey {
   readonly expression: Expression;
   readonly isDescending: boolean;
   readonly isNullsFirst: boolean;
 }
 
 /** The window of a window function, as given after OVER. */
-export interface Window {
+export interface WindowSpec {
   readonly partitionBy: readonly Expression[];
-  readonly orderBy: readonly Order[];
-  readonly frame: Frame | undefined;
+  readonly orderBy: readonly SortKey[];
+  readonly frame: WindowFrame | undefined;
   /** The named window of the WINDOW clause on which this window is based. */
   readonly name: string | undefined;
 }
@@ -131,7 +131,7 @@ export interface Window {
 /**
  * A window frame, with its bounds as written: `UNBOUNDED PRECEDING`, `2 FOLLOWING`, `CURRENT ROW`.
  */
-export interface Frame {
+export interface WindowFrame {
   readonly unit: "ROWS" | "RANGE" | "GROUPS";
   readonly start: string;
   readonly end: string;
@@ -142,7 +142,7 @@ export interface Query {
   readonly isRecursive: boolean;
   readonly expressions: readonly CommonTable[];
   readonly body: QueryBody;
-  readonly orderBy: readonly Order[];
+  readonly orderBy: readonly SortKey[];
   readonly limit: Expression | undefined;
   readonly offset: Expression | undefined;
 }
@@ -181,7 +181,7 @@ export interface Select {
   readonly groupBy: GroupBy;
   readonly having: Expression | undefined;
   readonly qualify: Expression | undefined;
-  readonly windows: ReadonlyMap<string, Window>;
+  readonly windows: ReadonlyMap<string, WindowSpec>;
 }
 
 /** An item of the select list: `*`, `t.*`, or an expression with an optional alias. */

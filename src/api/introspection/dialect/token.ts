@@ -46,7 +46,7 @@ export function tokensOf(sql: string): readonly Token[] {
 }
 
 /** Formats an offset as line and column, for error messages. */
-export function placeOf(sql: string, at: number): string {
+export function formatPosition(sql: string, at: number): string {
   const lines = sql.slice(0, at).split("\n");
   return `Line: ${lines.length}, Column: ${(lines.at(-1)?.length ?? 0) + 1}`;
 }
@@ -74,7 +74,7 @@ function readToken(sql: string, at: number): Read {
   if (symbol !== undefined) return found("symbol", symbol, at, symbol);
   throw sqlError(
     "QUERY_INVALID",
-    `SQL error: ParserError("Expected: an expression, found: ${character} at ${placeOf(sql, at)}")`,
+    `SQL error: ParserError("Expected: an expression, found: ${character} at ${formatPosition(sql, at)}")`,
   );
 }
 
@@ -146,5 +146,8 @@ function readEscapedText(sql: string, at: number): Read {
 }
 
 function unended(what: string, sql: string, at: number): Error {
-  return sqlError("QUERY_INVALID", `SQL error: TokenizerError("${what} at ${placeOf(sql, at)}")`);
+  return sqlError(
+    "QUERY_INVALID",
+    `SQL error: TokenizerError("${what} at ${formatPosition(sql, at)}")`,
+  );
 }

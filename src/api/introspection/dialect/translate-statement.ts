@@ -2,7 +2,7 @@ import { QueryError } from "../query-error.ts";
 import type { ArrowType } from "./arrow-type.ts";
 import { parseQuery } from "./query-parser.ts";
 import { translateQuery } from "./query-translator.ts";
-import type { Reading } from "./reading.ts";
+import type { StatementReads } from "./reading.ts";
 import type { KnownTable, StatementContext } from "./scope.ts";
 import type { Query } from "./syntax.ts";
 
@@ -17,7 +17,7 @@ export interface TranslatedStatement {
   readonly columns: readonly ResultColumn[];
   /** The syntax tree of the client's statement. */
   readonly query: Query;
-  readonly reading: Reading;
+  readonly reading: StatementReads;
 }
 
 export interface TranslationOptions {
@@ -36,7 +36,7 @@ export function translateStatement(
   { findTable, nowMs }: TranslationOptions,
 ): TranslatedStatement {
   let count = 0;
-  const reading: Reading = { tables: [], valueBytes: 0 };
+  const reading: StatementReads = { tables: [], valueBytes: 0 };
   const context: StatementContext = {
     nowMs,
     findTable,

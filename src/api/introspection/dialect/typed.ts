@@ -4,16 +4,16 @@ import { type ArrowType, FLOAT64, INT64, NULL, UINT64, UTF8 } from "./arrow-type
  * The style in which an expression is printed. `name` is for the names of result columns. `full` is
  * for the arguments of a function that was called by an alias, which Restate prints in more detail.
  */
-export type Style = "name" | "full";
+export type PrintStyle = "name" | "full";
 
 /**
  * A translated expression: its SQL for the engine, and the type and printed name that clients see.
  */
-export interface Typed {
+export interface TypedExpression {
   /** The SQL, in parentheses where needed, so that it can be embedded anywhere. */
   readonly sql: string;
   readonly type: ArrowType;
-  readonly print: (style: Style) => string;
+  readonly print: (style: PrintStyle) => string;
   /** True if the SQL already has the type `type.engine`, and needs no cast. */
   readonly isExact?: boolean;
   /** True for a column that the caller may not see. */
@@ -35,17 +35,17 @@ export function quoteName(name: string): string {
 }
 
 /** Returns the expression's SQL, cast to its engine type if necessary. */
-export function exactSql({ sql, type, isExact }: Typed): string {
+export function exactSql({ sql, type, isExact }: TypedExpression): string {
   return isExact === true ? sql : `CAST(${sql} AS ${type.engine})`;
 }
 
-export function exact(typed: Typed): Typed {
+export function withExactType(typed: TypedExpression): TypedExpression {
   return typed.isExact === true ? typed : { ...typed, sql: exactSql(typed), isExact: true };
 }
 
-export const NULL_VALUE: Typed = { sql: "NULL", type: NULL, print: () => "NULL" };
+export const NULL_VALUE: TypedExpression = { sql: "NULL", type: NULL, print: () => "NULL" };
 
-export function textValue(value: string): Typed {
+export function textValue(value: string): TypedExpression {
   const print = (): string => `Utf8("${value}")`;
   return { sql: quoteText(value), type: UTF8, print, isExact: true, constant: value };
 }
@@ -57,7 +57,7 @@ const INT64_MAX = 2n ** 63n - 1n;
  * Translates a number literal. An integer that fits into 64 bits stays an integer, and any other
  * number becomes a Float64.
  */
-export function numberValue(text: string): Typed {
+export function numberValue(text: string): TypedExpression {
   const whole = /^-?\d+$/.test(text) ? BigInt(text) : undefined;
   const isSigned = whole !== undefined && whole <= INT64_MAX && whole >= -INT64_MAX - 1n;
   if (whole !== undefined && (isSigned || (whole > 0n && whole <= UINT64_MAX))) {

@@ -3,9 +3,9 @@ import type { ProblemCause, StateCounts } from "#core/api-types/lists";
 import { printWord, type State } from "#core/filter-words/index";
 import { quote } from "../engine/query-engine.ts";
 import { IS_RUN } from "./conditions.ts";
-import { DIFFERS } from "./problem.ts";
+import { VARIABLE_PART_MARK } from "./problem.ts";
 import { type Row, type RowSource, readByState, textOrNull, timeAt, timeOf } from "./row-source.ts";
-import { MINUTE_MS, type Steps, spread } from "./timeline.ts";
+import { MINUTE_MS, sumByBucket, type TimeBuckets } from "./timeline.ts";
 
 const CAUSES_MAX = 200;
 const IDS_MAX = 3;
@@ -19,11 +19,11 @@ const FINGERPRINT_CHARACTERS = 12;
 const ORDER = ["failing", "paused", "waiting", "queued", "failed"] as const;
 
 /** The data that a summary has already computed when it searches for causes. */
-export interface Known {
+export interface CauseInputs {
   readonly counts: StateCounts;
   /** The ids of removed deployments. */
   readonly removed: readonly string[];
-  readonly hour: Steps;
+  readonly hour: TimeBuckets;
 }
 
 /**
@@ -32,7 +32,7 @@ export interface Known {
  */
 export async function findCauses(
   source: RowSource,
-  { counts, removed, hour }: Known,
+  { counts, removed, hour }: CauseInputs,
 ): Promise<readonly ProblemCause[]> {
   // The histogram counts everything older than the hour in the minute before that hour.
   const minutes = `histogram(greatest(epoch_ms(since) // ${MINUTE_MS}, ${hour.first - 1}))`;
@@ -99,7 +99,7 @@ export async function findCauses(
  */
 async function readFailed(
   source: RowSource,
-  hour: Steps,
+  hour: TimeBuckets,
   sqlOf: (where: string) => string,
 ): Promise<readonly Row[]> {
   const nowMs = (hour.first + hour.length - 1) * MINUTE_MS;
@@ -174,15 +174,15 @@ function itemsOf(list: unknown): readonly unknown[] {
  * Returns a count for each minute: the new failures for the state `failed`, and a running total for
  * other states.
  */
-function historyOf(row: Row, hour: Steps): readonly number[] {
+function historyOf(row: Row, hour: TimeBuckets): readonly number[] {
   const arrivals = itemsOf(row["arrivals"]);
   const rows = itemsOf(row["minutes"]).map((step, index) => ({ step, count: arrivals[index] }));
-  const counts = spread(rows, { ...hour, first: hour.first - 1, length: hour.length + 1 });
+  const counts = sumByBucket(rows, { ...hour, first: hour.first - 1, length: hour.length + 1 });
   let sum = 0;
   return (row["state"] === "failed" ? counts : counts.map((count) => (sum += count))).slice(1);
 }
 
-function causeOf(row: Row, hour: Steps): ProblemCause {
+function causeOf(row: Row, hour: TimeBuckets): ProblemCause {
   // The queries return only these states.
   const state = row["state"] as ProblemCause["state"];
   const service = String(row["service"]);
@@ -239,6 +239,6 @@ function causeOf(row: Row, hour: Steps): ProblemCause {
  * invocations.
  */
 function printError(problem: string): string {
-  const parts = problem.split(DIFFERS).map((part) => printWord(undefined, [part]));
+  const parts = problem.split(VARIABLE_PART_MARK).map((part) => printWord(undefined, [part]));
   return `error:${parts.join("*")}`;
 }

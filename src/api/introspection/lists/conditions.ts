@@ -10,8 +10,8 @@ import {
 import { invocationIdToBytes, parseInvocationId } from "#core/model/index";
 import { AWAITED } from "#runtime/partition/feed/sql-index-source";
 import { quote } from "../engine/query-engine.ts";
-import { fitsSql } from "../pattern-sql.ts";
-import { keyOf } from "../sql-index/index-store.ts";
+import { matchesPatternSql } from "../pattern-sql.ts";
+import { rowKeyOf } from "../sql-index/index-store.ts";
 import { type RowSource, timeBefore } from "./row-source.ts";
 
 /** For each filter field, the index columns whose whole value has to match. */
@@ -49,9 +49,9 @@ const WAITS: Readonly<Record<FilterWaitKind, string>> = {
   lost: `row_key IN (SELECT row_key FROM temp.lost_waits) AND completed_at IS NULL`,
 };
 /** The temporary table of the invocations that wait for something that a restore has lost. */
-export const LOST = "lost_waits";
+export const LOST_WAITS_TABLE = "lost_waits";
 /** Milliseconds from the first attempt to the end, or until now. */
-export const TOOK = `epoch_ms(coalesce(completed_at, now())) - epoch_ms(running_at)`;
+export const DURATION_MS_SQL = `epoch_ms(coalesce(completed_at, now())) - epoch_ms(running_at)`;
 
 export const IS_UNFINISHED = `state IN (${UNFINISHED.map(quote).join(", ")})`;
 
@@ -66,7 +66,7 @@ export function conditionOfOperation(
   { terms, onlyRuns }: Pick<InvocationIdsQuery, "terms" | "onlyRuns">,
   { table, found }: Pick<RowSource, "table" | "found">,
 ): string {
-  const matches = conditionOn(terms, found);
+  const matches = filterSql(terms, found);
   if (onlyRuns !== true) return matches;
   const matching = `SELECT id FROM ${table} WHERE ${matches}`;
   return `${matches} AND (${IS_RUN} OR answered_by NOT IN (${matching}))`;
@@ -75,10 +75,10 @@ export function conditionOfOperation(
 /**
  * For each term that searches payloads, a statement that selects the `payload_key` of its matches.
  */
-export type FoundKeys = ReadonlyMap<FilterTerm, string>;
+export type PayloadMatches = ReadonlyMap<FilterTerm, string>;
 
 /** Translates filter terms into an SQL condition on the index. */
-export function conditionOn(terms: readonly FilterTerm[], found?: FoundKeys): string {
+export function filterSql(terms: readonly FilterTerm[], found?: PayloadMatches): string {
   if (terms.length === 0) return "true";
   return terms
     .map((term) => {
@@ -101,7 +101,7 @@ function conditionOf(term: FilterTerm, found: string | undefined): string {
       return `${term.isOfEnd ? "completed_at" : "created_at"} < ${timeOf(term.moment)}`;
     case "took":
     case "tries": {
-      const value = term.field === "took" ? TOOK : "retry_count";
+      const value = term.field === "took" ? DURATION_MS_SQL : "retry_count";
       return `${value} ${term.comparison === "below" ? "<" : ">="} ${term.limit}`;
     }
     default:
@@ -116,9 +116,11 @@ function matches(field: TextField, pattern: TextPattern): readonly string[] {
   const [whole = ""] = parts;
   const mayBeId = field === "contains" && PART_OF_ID.test(parts.join(""));
   return [
-    ...exact.map((column) => (parts.length === 1 ? equals(column, whole) : fitsSql(column, parts))),
+    ...exact.map((column) =>
+      parts.length === 1 ? equals(column, whole) : matchesPatternSql(column, parts),
+    ),
     ...(CONTAINED[field] ?? []).map((column) => containsSql(column, pattern)),
-    ...(mayBeId ? [containsAsTyped("id", pattern)] : []),
+    ...(mayBeId ? [containsCaseSensitiveSql("id", pattern)] : []),
   ];
 }
 
@@ -129,26 +131,26 @@ function matches(field: TextField, pattern: TextPattern): readonly string[] {
 function equals(column: string, text: string): string {
   const id = column === "id" ? parseInvocationId(text) : undefined;
   if (id?.ok === true)
-    return `row_key = ${keyOf(invocationIdToBytes(id.value))}::UBIGINT AND id = ${quote(text)}`;
+    return `row_key = ${rowKeyOf(invocationIdToBytes(id.value))}::UBIGINT AND id = ${quote(text)}`;
   return `${column} = ${quote(text)}`;
 }
 
 /** Returns the condition that a column contains a pattern, in the same case. */
-export function containsAsTyped(column: string, { parts }: TextPattern): string {
-  return fitsSql(column, ["", ...parts, ""]);
+export function containsCaseSensitiveSql(column: string, { parts }: TextPattern): string {
+  return matchesPatternSql(column, ["", ...parts, ""]);
 }
 
 /** Returns the condition that a column contains a pattern, ignoring case. */
 function containsSql(column: string, pattern: TextPattern): string {
   const [whole = "", ...others] = pattern.parts;
   if (others.length > 0) {
-    return fitsSql(
+    return matchesPatternSql(
       `lower(${column})`,
       ["", ...pattern.parts, ""],
       (text) => `lower(${quote(text)})`,
     );
   }
-  const asTyped = containsAsTyped(column, pattern);
+  const asTyped = containsCaseSensitiveSql(column, pattern);
   if (whole.toLowerCase() === whole.toUpperCase()) return asTyped;
   // Try the exact case first, since lowering the case costs several times as much as searching.
   const inAnyCase = `contains(lower(${column}), lower(${quote(whole)}))`;

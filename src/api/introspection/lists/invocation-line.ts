@@ -1,6 +1,6 @@
 import type { IndexedInvocation } from "#core/api-types/lists";
 import type { State } from "#core/filter-words/index";
-import { TOOK } from "./conditions.ts";
+import { DURATION_MS_SQL } from "./conditions.ts";
 import { type Row, textOrNull, timeOf } from "./row-source.ts";
 
 const numberOrNull = (value: unknown) => (value === null ? null : Number(value));
@@ -10,7 +10,7 @@ const knownTime = (value: unknown) => timeOf(value) ?? "";
  * The fields of an invocation in a list: the SQL that reads each from the index, and the function
  * that formats it.
  */
-const FACTS: {
+const FIELDS: {
   readonly [Name in keyof IndexedInvocation]: readonly [
     sql: string,
     print: (value: unknown) => IndexedInvocation[Name],
@@ -30,7 +30,7 @@ const FACTS: {
   modified_at: ["epoch_ms(modified_at)", knownTime],
   start_at: ["CASE state WHEN 'scheduled' THEN epoch_ms(scheduled_start_at) END", timeOf],
   ended_at: ["epoch_ms(completed_at)", timeOf],
-  took_ms: [TOOK, numberOrNull],
+  took_ms: [DURATION_MS_SQL, numberOrNull],
   step_count: ["coalesce(journal_commands_size, 0)", Number],
   tries: ["retry_count", numberOrNull],
   next_try_at: ["epoch_ms(next_retry_at)", timeOf],
@@ -39,21 +39,21 @@ const FACTS: {
   deployment: ["coalesce(pinned_deployment_id, last_attempt_deployment_id)", textOrNull],
   called_by: ["invoked_by_id", textOrNull],
 };
-type Fact = keyof IndexedInvocation;
-const ALL = Object.keys(FACTS) as readonly Fact[];
+type FieldName = keyof IndexedInvocation;
+const ALL = Object.keys(FIELDS) as readonly FieldName[];
 
 /**
- * Returns the select list for `lineOf`. Its column names have a prefix, so that they clash with no
+ * Returns the select list for `invocationLineOf`. Its column names have a prefix, so that they clash with no
  * other columns.
  */
-export function factsSql(names: readonly Fact[] = ALL): string {
-  return names.map((name) => `${FACTS[name][0]} AS line_${name}`).join(", ");
+export function lineColumnsSql(names: readonly FieldName[] = ALL): string {
+  return names.map((name) => `${FIELDS[name][0]} AS line_${name}`).join(", ");
 }
 
-export function lineOf<Name extends Fact = Fact>(
+export function invocationLineOf<Name extends FieldName = FieldName>(
   row: Row,
   names: readonly Name[] = ALL as readonly Name[],
 ): Pick<IndexedInvocation, Name> {
-  const facts = names.map((name) => [name, FACTS[name][1](row[`line_${name}`])]);
-  return Object.fromEntries(facts);
+  const entries = names.map((name) => [name, FIELDS[name][1](row[`line_${name}`])]);
+  return Object.fromEntries(entries);
 }

@@ -5,18 +5,18 @@ import { formatTime } from "#core/model/index";
 import type { TokenRestrictions } from "#security/permissions/limits";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import type { QueryEngine } from "../engine/query-engine.ts";
-import { withinSql } from "../limits-sql.ts";
-import { Places } from "../process/places.ts";
+import { restrictionsSql } from "../limits-sql.ts";
+import { RequestSlots } from "../process/places.ts";
 import type { Watchdog } from "../process/watchdog.ts";
-import { type FoundLost, machineMs } from "../queries/worker-protocol.ts";
+import { type LostInvocations, machineMs } from "../queries/worker-protocol.ts";
 import { fillKeys, fillTable, SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
 import type { SqlIndex } from "../sql-index/sql-index.ts";
-import type { TableFacts } from "../table.ts";
-import { LOST } from "./conditions.ts";
+import type { TableContext } from "../table.ts";
+import { LOST_WAITS_TABLE } from "./conditions.ts";
 import { groupInvocations } from "./group-invocations.ts";
-import { KeptRows } from "./kept-rows.ts";
+import { RowCache } from "./kept-rows.ts";
 import { listIds, listInvocations } from "./list-invocations.ts";
-import { type NotSearched, refuseUnsearched, searchFacts } from "./not-searched.ts";
+import { type NoPayloadSearchReason, payloadSearchInfo, refuseUnsearched } from "./not-searched.ts";
 import { PayloadSearch } from "./payload-search.ts";
 import type { RowSource } from "./row-source.ts";
 import { summarize } from "./summarize.ts";
@@ -26,9 +26,9 @@ import { UsualRuns } from "./usual-runs.ts";
 export interface InvocationListsOptions {
   readonly engine: () => Promise<QueryEngine>;
   readonly sqlIndex: SqlIndex;
-  readonly facts: TableFacts;
+  readonly tableContext: TableContext;
   /** The reason why the index has no inputs and results, if it has none. */
-  readonly notSearched: NotSearched | undefined;
+  readonly notSearched: NoPayloadSearchReason | undefined;
   readonly watchdog: Pick<Watchdog, "during">;
   /** True if this process replaces a query process that ended while it had an index. */
   readonly isReplacement: boolean;
@@ -38,16 +38,16 @@ export interface InvocationListsOptions {
  * The longest that a query waits for the index. The index of a small store is ready within this
  * time.
  */
-const PATIENCE_MS = 1_000;
+const INDEX_WAIT_MS = 1_000;
 /** The minimum wait for the index, even if starting the process used up the timeout. */
-const PATIENCE_MS_MIN = 100;
+const INDEX_WAIT_MS_MIN = 100;
 /** Programs may poll the summary. Caching limits its cost to this share of a core. */
 const SUMMARY_SHARE = 0.1;
 const SUMMARY_MS_MIN = 1_000;
 /** A replacement process waits this long for the index, instead of returning partial results. */
 const RESUME_MS = 5_000;
 /** Limits on concurrent list queries. */
-const AT_ONCE = { inAll: 4, perClient: 2 };
+const CONCURRENCY = { inAll: 4, perClient: 2 };
 const IN_FLIGHT = "in_flight";
 
 /** An encoded JSON response, and whether it covers all invocations. */
@@ -57,7 +57,7 @@ interface Answer {
 }
 
 /** The context of a list query. */
-export interface QuestionFacts {
+export interface ListQueryContext {
   /** The restrictions of the caller's token. Nothing outside them is returned or counted. */
   readonly limits?: TokenRestrictions | undefined;
   /** Identifies the client, for its share of the query slots. */
@@ -65,23 +65,23 @@ export interface QuestionFacts {
   /** The time of the request, on the `machineMs` clock. */
   readonly askedAtMs: number;
   /** The result of the search for lost waits, if the query filters by `waits:lost`. */
-  readonly lost?: FoundLost | undefined;
+  readonly lost?: LostInvocations | undefined;
 }
 
-interface Asked extends QuestionFacts {
+interface RunningQuery extends ListQueryContext {
   /** Resolves when the index has every change that was applied before the query arrived. */
   readonly isFresh: Promise<boolean>;
-  readonly lane: Lane;
+  readonly pooled: PooledConnection;
 }
 
 /** An engine connection that serves one query at a time, with its cached payload searches. */
-interface Lane {
+interface PooledConnection {
   readonly connection: EngineConnection;
   readonly search: PayloadSearch;
 }
 
 /** The queries that run on a pooled connection. */
-type ListsQuestion = Exclude<IndexQuery, UsualRunQuery>;
+type PooledQuery = Exclude<IndexQuery, UsualRunQuery>;
 
 /**
  * Answers the list queries of the console and the CLI from the SQL index, a few at a time. It runs
@@ -93,11 +93,11 @@ type ListsQuestion = Exclude<IndexQuery, UsualRunQuery>;
  */
 export class InvocationLists {
   readonly #options: InvocationListsOptions;
-  readonly #places = new Places(AT_ONCE);
+  readonly #slots = new RequestSlots(CONCURRENCY);
   readonly #encoder = new TextEncoder();
   readonly #usualRuns: UsualRuns;
-  readonly #freeLanes: Lane[] = [];
-  readonly #kept = new KeptRows();
+  readonly #freeConnections: PooledConnection[] = [];
+  readonly #kept = new RowCache();
   readonly #resumedAtMs: number;
   /** The index has every change that was applied before this time. */
   #caughtUpAtMs = Date.now();
@@ -111,44 +111,46 @@ export class InvocationLists {
 
   /** Resolves with JSON. */
   async answer(
-    question: IndexQuery,
-    facts: QuestionFacts,
+    query: IndexQuery,
+    context: ListQueryContext,
     signal: AbortSignal,
   ): Promise<Uint8Array> {
-    if (question.kind === "usual") {
-      return this.#encode(await unlessAborted(this.#usualRuns.answer(question), signal));
+    if (query.kind === "usual") {
+      return this.#encode(await unlessAborted(this.#usualRuns.answer(query), signal));
     }
-    const terms = "terms" in question ? question.terms : [];
+    const terms = "terms" in query ? query.terms : [];
     refuseUnsearched(terms, this.#options.notSearched);
     // Concurrent queries share one refresh of the index.
     const isFresh = unlessAborted(this.#catchUp(), signal);
     isFresh.catch(() => undefined);
-    const leave = await this.#places.take(facts.client, signal);
+    const leave = await this.#slots.take(context.client, signal);
     try {
-      const lane = await this.#takeLane(terms);
-      const answer = () => this.#answerOrRecall(question, { isFresh, lane, ...facts });
-      return await lane.connection.until(signal, answer).finally(() => this.#freeLanes.push(lane));
+      const pooled = await this.#takeConnection(terms);
+      const answer = () => this.#answerOrRecall(query, { isFresh, pooled, ...context });
+      return await pooled.connection
+        .until(signal, answer)
+        .finally(() => this.#freeConnections.push(pooled));
     } finally {
       leave();
     }
   }
 
   /** Takes a connection from the pool, preferably one that has already searched for these terms. */
-  async #takeLane(terms: readonly FilterTerm[]): Promise<Lane> {
-    const known = this.#freeLanes.findIndex(({ search }) => search.knows(terms));
-    const [free] = this.#freeLanes.splice(known, 1);
+  async #takeConnection(terms: readonly FilterTerm[]): Promise<PooledConnection> {
+    const known = this.#freeConnections.findIndex(({ search }) => search.knows(terms));
+    const [free] = this.#freeConnections.splice(known, 1);
     if (free !== undefined) return free;
     const connection = await (await this.#options.engine()).connect();
     return { connection, search: new PayloadSearch(connection) };
   }
 
-  async #answerOrRecall(question: ListsQuestion, asked: Asked): Promise<Uint8Array> {
-    if (question.kind !== "summary" || question.isRenewal === true || asked.limits !== undefined) {
-      return (await this.#answer(question, asked)).bytes;
+  async #answerOrRecall(query: PooledQuery, running: RunningQuery): Promise<Uint8Array> {
+    if (query.kind !== "summary" || query.isRenewal === true || running.limits !== undefined) {
+      return (await this.#answer(query, running)).bytes;
     }
     const startMs = performance.now();
     if (this.#summary !== undefined && startMs < this.#summary.untilMs) return this.#summary.bytes;
-    const { bytes, isWhole } = await this.#answer(question, asked);
+    const { bytes, isWhole } = await this.#answer(query, running);
     const endMs = performance.now();
     const pauseMs = Math.max(SUMMARY_MS_MIN, (endMs - startMs) / SUMMARY_SHARE);
     this.#summary = isWhole ? { bytes, untilMs: endMs + pauseMs } : undefined;
@@ -162,45 +164,45 @@ export class InvocationLists {
     return isFresh;
   }
 
-  async #answer(question: ListsQuestion, asked: Asked): Promise<Answer> {
-    const { isFresh, askedAtMs, lost, limits } = asked;
+  async #answer(query: PooledQuery, running: RunningQuery): Promise<Answer> {
+    const { isFresh, askedAtMs: requestedAtMs, lost, limits } = running;
     const { sqlIndex, watchdog } = this.#options;
-    const { connection } = asked.lane;
-    if (lost !== undefined) await fillKeys(connection, LOST, lost.ids);
-    const isRenewable = "isRenewal" in question || "patienceMs" in question;
-    const { patienceMs } = isRenewable ? question : {};
-    const isCaughtUp = await this.#isCaughtUp(isFresh, leftOf(patienceMs, askedAtMs));
+    const { connection } = running.pooled;
+    if (lost !== undefined) await fillKeys(connection, LOST_WAITS_TABLE, lost.ids);
+    const isRenewable = "isRenewal" in query || "patienceMs" in query;
+    const { patienceMs: timeoutMs } = isRenewable ? query : {};
+    const isCaughtUp = await this.#isCaughtUp(isFresh, leftOf(timeoutMs, requestedAtMs));
     // Fall back only while the index is being built. A stale index, as when a leader is missing, is
     // better than nothing.
     if (!isCaughtUp && sqlIndex.progress.state !== "ready") {
-      const answer = this.#answerInFlight(connection, question, limits);
+      const answer = this.#answerInFlight(connection, query, limits);
       sqlIndex.giveWay(answer);
       return answer;
     }
-    return watchdog.during(() => this.#answerFromSqlIndex(question, asked, isCaughtUp));
+    return watchdog.during(() => this.#answerFromSqlIndex(query, running, isCaughtUp));
   }
 
   async #answerFromSqlIndex(
-    question: ListsQuestion,
-    { askedAtMs, lost, limits, lane: { connection, search } }: Asked,
+    query: PooledQuery,
+    { askedAtMs: requestedAtMs, lost, limits, pooled: { connection, search } }: RunningQuery,
     isCaughtUp: boolean,
   ): Promise<Answer> {
     const { sqlIndex } = this.#options;
-    const isRenewal = "isRenewal" in question && question.isRenewal === true;
-    const waited_ms = machineMs() - askedAtMs;
+    const isRenewal = "isRenewal" in query && query.isRenewal === true;
+    const waited_ms = machineMs() - requestedAtMs;
     const age = !isCaughtUp && { behind_since: formatTime(this.#caughtUpAtMs) };
-    const place = sqlIndex.payloads;
-    const terms = "terms" in question ? question.terms : [];
+    const payloadPosition = sqlIndex.payloads;
+    const terms = "terms" in query ? query.terms : [];
     const read = (sql: string) => connection.readRows(sql);
     const kept = this.#kept;
     const own = (name: string) => `${name} ${JSON.stringify(limits)}`;
     // If the index lags, tell the client to poll again soon, so that stale rows do not stay until
     // the next change.
-    let renewAtMs = isCaughtUp ? Number.POSITIVE_INFINITY : performance.now() + PATIENCE_MS;
+    let renewAtMs = isCaughtUp ? Number.POSITIVE_INFINITY : performance.now() + INDEX_WAIT_MS;
     const source: RowSource = {
       table: tableWithin(SQL_INDEX_TABLE, limits),
       isWhole: true,
-      found: place && (await search.find(terms, place)),
+      found: payloadPosition && (await search.find(terms, payloadPosition)),
       read,
       readAfter: (change, name, sql) =>
         kept.whileSame(own(name), { sql, read }, sqlIndex.markOf(change)),
@@ -212,8 +214,8 @@ export class InvocationLists {
         return old.rows;
       },
     };
-    const searches = question.kind === "list" && searchFacts(terms, this.#options.notSearched);
-    const found = await find(source, question);
+    const searches = query.kind === "list" && payloadSearchInfo(terms, this.#options.notSearched);
+    const found = await find(source, query);
     const renew_in_ms = Math.max(0, Math.ceil(renewAtMs - performance.now()));
     const pace = isRenewal && { waited_ms, ...(Number.isFinite(renew_in_ms) && { renew_in_ms }) };
     const answer = { ...found, ...searches, ...age, ...pace };
@@ -224,11 +226,15 @@ export class InvocationLists {
   /** Answers from the invocations that are running on this node, while the index is being built. */
   async #answerInFlight(
     connection: EngineConnection,
-    question: ListsQuestion,
+    query: PooledQuery,
     limits: TokenRestrictions | undefined,
   ): Promise<Answer> {
-    const { sqlIndex, facts } = this.#options;
-    await fillTable(connection, { name: IN_FLIGHT, bytes: await sqlIndex.readInFlight(), facts });
+    const { sqlIndex, tableContext: context } = this.#options;
+    await fillTable(connection, {
+      name: IN_FLIGHT,
+      bytes: await sqlIndex.readInFlight(),
+      tableContext: context,
+    });
     const read = (sql: string) => connection.readRows(sql);
     const source: RowSource = {
       table: tableWithin(IN_FLIGHT, limits),
@@ -237,7 +243,7 @@ export class InvocationLists {
       readAfter: (_change, _name, sql) => read(sql),
       recall: (_, sql) => read(sql),
     };
-    const answer = await find(source, question);
+    const answer = await find(source, query);
     return this.#print(answer, this.#indexing(sqlIndex.progress.part, limits));
   }
 
@@ -259,10 +265,10 @@ export class InvocationLists {
   }
 
   /** Resolves to false if the index does not catch up within the timeout. */
-  #isCaughtUp(isFresh: Promise<boolean>, patienceMs: number): Promise<boolean> {
+  #isCaughtUp(isFresh: Promise<boolean>, timeoutMs: number): Promise<boolean> {
     const isBuilt = this.#options.sqlIndex.progress.state === "ready";
-    const buildMs = Math.max(patienceMs, this.#resumedAtMs - performance.now());
-    return Promise.race([isFresh, sleep(isBuilt ? PATIENCE_MS : buildMs, false)]);
+    const buildMs = Math.max(timeoutMs, this.#resumedAtMs - performance.now());
+    return Promise.race([isFresh, sleep(isBuilt ? INDEX_WAIT_MS : buildMs, false)]);
   }
 }
 
@@ -275,7 +281,7 @@ function unlessAborted<T>(shared: Promise<T>, signal: AbortSignal): Promise<T> {
 }
 
 function tableWithin(table: string, limits: TokenRestrictions | undefined): string {
-  const within = withinSql(limits);
+  const within = restrictionsSql(limits);
   return within === undefined ? table : `(SELECT * FROM ${table} WHERE ${within})`;
 }
 
@@ -283,24 +289,24 @@ function tableWithin(table: string, limits: TokenRestrictions | undefined): stri
  * Returns the remaining time to wait for the index. The timeout runs from the client's request, so
  * it includes starting the process.
  */
-function leftOf(patienceMs: number | undefined, askedAtMs: number): number {
-  if (patienceMs === undefined) return PATIENCE_MS;
-  const waitedMs = machineMs() - askedAtMs;
-  const least = Math.min(patienceMs, PATIENCE_MS_MIN);
-  return Math.max(least, Math.min(patienceMs, PATIENCE_MS) - waitedMs);
+function leftOf(timeoutMs: number | undefined, requestedAtMs: number): number {
+  if (timeoutMs === undefined) return INDEX_WAIT_MS;
+  const waitedMs = machineMs() - requestedAtMs;
+  const least = Math.min(timeoutMs, INDEX_WAIT_MS_MIN);
+  return Math.max(least, Math.min(timeoutMs, INDEX_WAIT_MS) - waitedMs);
 }
 
-function find(source: RowSource, question: ListsQuestion): Promise<object> {
-  switch (question.kind) {
+function find(source: RowSource, query: PooledQuery): Promise<object> {
+  switch (query.kind) {
     case "summary":
-      return summarize(source, question.removed);
+      return summarize(source, query.removed);
     case "traffic":
       return findTraffic(source);
     case "list":
-      return listInvocations(source, question);
+      return listInvocations(source, query);
     case "ids":
-      return listIds(source, question);
+      return listIds(source, query);
     case "groups":
-      return groupInvocations(source, question);
+      return groupInvocations(source, query);
   }
 }

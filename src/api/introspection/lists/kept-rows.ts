@@ -37,7 +37,7 @@ interface Statement {
  * `whileSame` keeps rows until the index changes in a way that affects them. `read` and `recall`
  * keep rows for a time that is proportional to their cost, even if they become stale.
  */
-export class KeptRows {
+export class RowCache {
   readonly #recalled = new Map<string, Recalled>();
   readonly #marked = new Map<string, Marked>();
 

@@ -6,8 +6,8 @@ import type {
   Sort,
 } from "#core/filter-words/index";
 import { QueryError } from "../query-error.ts";
-import { conditionOfOperation, conditionOn } from "./conditions.ts";
-import { factsSql, lineOf } from "./invocation-line.ts";
+import { conditionOfOperation, filterSql } from "./conditions.ts";
+import { invocationLineOf, lineColumnsSql } from "./invocation-line.ts";
 import { type Row, type RowSource, timeAt, timeOf } from "./row-source.ts";
 
 type Order = readonly [value: string, order: "ASC" | "DESC"];
@@ -38,12 +38,12 @@ const CURSOR = /^(-?\d{1,19})\.(\d{1,20})(?:\.(\d{1,15}))?$/;
 /** Returns a page of the invocations that match the filter, with counts over all matches. */
 export async function listInvocations(
   source: RowSource,
-  question: InvocationListQuery,
+  query: InvocationListQuery,
 ): Promise<Omit<InvocationList, "as_of" | "indexing">> {
-  const { terms, sort, after, limit } = question;
+  const { terms, sort, after, limit } = query;
   const atMs = momentOf(after);
   const { count, states, over_time } = await countMatches(source, terms);
-  const read = (bound: string) => readPage(source, question, { atMs, bound });
+  const read = (bound: string) => readPage(source, query, { atMs, bound });
   // Bound a payload search by time, or the engine would compare all rows with all of its matches.
   const isBounded = sort === "newest" && after === undefined && hasSearch(source);
   const bound = isBounded ? boundOfNewest(over_time, limit + 1) : undefined;
@@ -53,7 +53,7 @@ export async function listInvocations(
   const last = rows.length > limit ? shown.at(-1) : undefined;
   const [all = {}] = await source.read(`SELECT count(*) AS total FROM ${source.table}`);
   return {
-    invocations: shown.map((row) => lineOf(row)),
+    invocations: shown.map((row) => invocationLineOf(row)),
     next_page: last === undefined ? null : nextPage(last, sort === "longest" ? atMs : undefined),
     count,
     total: Number(all["total"]),
@@ -76,12 +76,14 @@ function readPage(
   const behind = after === undefined ? "true" : conditionBehind(sort, after);
   const first = (where: string) => `FROM ${source.table} WHERE ${where} AND ${bound}
     ORDER BY ${TIMES[sort] ?? value} ${order} NULLS LAST, row_key LIMIT ${limit + 1}`;
-  const matching = first(`${conditionOn(terms, source.found)} AND ${behind}`);
+  const matching = first(`${filterSql(terms, source.found)} AND ${behind}`);
   // Find the page's keys first. After a join, the engine would read all columns of all rows before
   // it sorts them.
   const narrowed = first(`payload_key IN (SELECT payload_key ${matching})`);
   const rows = hasSearch(source) ? narrowed : matching;
-  return source.read(`SELECT ${factsSql()}, ${value} AS place, row_key::VARCHAR AS name ${rows}`);
+  return source.read(
+    `SELECT ${lineColumnsSql()}, ${value} AS place, row_key::VARCHAR AS name ${rows}`,
+  );
 }
 
 /**
@@ -115,14 +117,14 @@ async function countMatches(
     `
     WITH matches AS MATERIALIZED (
       SELECT state, epoch_us(created_at) AS us FROM ${source.table}
-      WHERE ${conditionOn(other, source.found)}),
+      WHERE ${filterSql(other, source.found)}),
     span AS (
       SELECT min(us) AS first,
         greatest(${BAR_MS_MIN}, (max(us) - min(us)) // ${BARS_MAX * 1_000} + 1) AS step_ms
-      FROM matches WHERE ${conditionOn(ofState)})
+      FROM matches WHERE ${filterSql(ofState)})
     SELECT state::VARCHAR AS name, bar, count, first // 1000 AS first, step_ms FROM (
       SELECT state, count(*) AS count,
-        CASE WHEN ${conditionOn(ofState)} THEN (us - first) // (step_ms * 1000) END AS bar
+        CASE WHEN ${filterSql(ofState)} THEN (us - first) // (step_ms * 1000) END AS bar
       FROM matches, span GROUP BY ALL), span ORDER BY name`,
   );
   const states: Record<string, number> = {};
@@ -144,12 +146,12 @@ async function countMatches(
  */
 export async function listIds(
   source: RowSource,
-  { after, limit, ...question }: InvocationIdsQuery,
+  { after, limit, ...query }: InvocationIdsQuery,
 ): Promise<IdPage> {
   const behind = after === undefined ? "true" : conditionBehind("oldest", after);
   const rows = await source.read(`
     SELECT id, ${ORDERS.oldest[0]} AS place, row_key::VARCHAR AS name
-    FROM ${source.table} WHERE ${conditionOfOperation(question, source)} AND ${behind}
+    FROM ${source.table} WHERE ${conditionOfOperation(query, source)} AND ${behind}
     ORDER BY created_at ASC NULLS LAST, row_key LIMIT ${limit + 1}`);
   const last = rows.length > limit ? rows[limit - 1] : undefined;
   return {
@@ -168,8 +170,8 @@ function orderOf(sort: Sort, atMs: number): Order {
   return [`coalesce(${until} - epoch_ms(running_at), -1)`, "DESC"];
 }
 
-function nextPage({ place, name }: Row, atMs?: number): string {
-  return `${place}.${name}${atMs === undefined ? "" : `.${atMs}`}`;
+function nextPage({ place: sortValue, name }: Row, atMs?: number): string {
+  return `${sortValue}.${name}${atMs === undefined ? "" : `.${atMs}`}`;
 }
 
 function momentOf(after = ""): number {
@@ -177,14 +179,14 @@ function momentOf(after = ""): number {
 }
 
 function conditionBehind(sort: Sort, after: string): string {
-  const [, place, rowKey] = CURSOR.exec(after) ?? [];
-  if (place === undefined || rowKey === undefined) {
+  const [, sortValue, rowKey] = CURSOR.exec(after) ?? [];
+  if (sortValue === undefined || rowKey === undefined) {
     throw new QueryError("QUERY_INVALID", "after: it is no next_page");
   }
   const [value, order] = orderOf(sort, momentOf(after));
   const column = TIMES[sort];
   const [left, right] =
-    column === undefined ? [value, place] : [column, `make_timestamptz(${place})`];
+    column === undefined ? [value, sortValue] : [column, `make_timestamptz(${sortValue})`];
   const sign = order === "DESC" ? "<" : ">";
   return `(${left} ${sign} ${right} OR (${left} = ${right} AND row_key > ${rowKey}::UBIGINT))`;
 }

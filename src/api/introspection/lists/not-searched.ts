@@ -8,7 +8,7 @@ const REASONS = {
   disabled: "this node keeps inputs and results out of its index (admin.disable-payload-search)",
 } as const;
 
-export type NotSearched = keyof typeof REASONS;
+export type NoPayloadSearchReason = keyof typeof REASONS;
 
 /**
  * Refuses terms that need payloads if the index has none. `input:order` would find nothing although
@@ -17,7 +17,10 @@ export type NotSearched = keyof typeof REASONS;
  *
  * @throws QueryError
  */
-export function refuseUnsearched(terms: readonly FilterTerm[], why: NotSearched | undefined): void {
+export function refuseUnsearched(
+  terms: readonly FilterTerm[],
+  why: NoPayloadSearchReason | undefined,
+): void {
   if (why === undefined) return;
   const term = terms.find(
     ({ field, isNot }) => isPayloadField(field) && (isNot || field !== "contains"),
@@ -31,9 +34,9 @@ export function refuseUnsearched(terms: readonly FilterTerm[], why: NotSearched 
   );
 }
 
-export function searchFacts(
+export function payloadSearchInfo(
   terms: readonly FilterTerm[],
-  why: NotSearched | undefined,
+  why: NoPayloadSearchReason | undefined,
 ): Pick<InvocationList, "searches_payloads" | "search_notice"> {
   if (why === undefined) return { searches_payloads: true };
   if (!terms.some(({ field }) => field === "contains")) return { searches_payloads: false };

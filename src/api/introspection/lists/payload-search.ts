@@ -6,9 +6,9 @@ import {
 } from "#core/filter-words/index";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
-import { inOneCase, PAYLOAD_TABLE, type PayloadPlace } from "../sql-index/payload-table.ts";
+import { foldCase, PAYLOAD_TABLE, type PayloadPosition } from "../sql-index/payload-table.ts";
 import { selectBlocksWithout } from "../sql-index/signatures.ts";
-import { conditionOn, containsAsTyped, type FoundKeys } from "./conditions.ts";
+import { containsCaseSensitiveSql, filterSql, type PayloadMatches } from "./conditions.ts";
 
 /** Maximum number of cached searches. A filter has at most this many terms. */
 const SEARCHES_MAX = 50;
@@ -35,7 +35,7 @@ interface Found {
 
 interface Search {
   readonly table: string;
-  place: PayloadPlace;
+  position: PayloadPosition;
   keyCount: number;
 }
 
@@ -59,13 +59,13 @@ export class PayloadSearch {
   }
 
   /** Runs the search for each payload term once, for use by all statements of a query. */
-  async find(terms: readonly FilterTerm[], place: PayloadPlace): Promise<FoundKeys> {
+  async find(terms: readonly FilterTerm[], position: PayloadPosition): Promise<PayloadMatches> {
     const searched = searchedIn(terms);
     const used = new Set(searched.map(({ wanted }) => JSON.stringify(wanted)));
-    await this.#makeRoom(used, place);
+    await this.#evict(used, position);
     const found: Found[] = [];
     for (const [index, { term, wanted }] of searched.entries()) {
-      const { table, keyCount } = await this.#search(wanted, place);
+      const { table, keyCount } = await this.#search(wanted, position);
       if (term.field !== "contains") {
         found.push({ term, keys: `FROM ${table}`, keyCount });
         continue;
@@ -73,7 +73,7 @@ export class PayloadSearch {
       // Errors change, so matches in the invocation rows themselves are not cached.
       const rows = await this.#connection.read(
         `CREATE OR REPLACE TEMP TABLE found_rows_${index} AS SELECT payload_key
-         FROM ${SQL_INDEX_TABLE} WHERE ${conditionOn([{ ...term, isNot: false }])}`,
+         FROM ${SQL_INDEX_TABLE} WHERE ${filterSql([{ ...term, isNot: false }])}`,
       );
       const keys = `FROM ${table} UNION ALL FROM temp.found_rows_${index}`;
       found.push({ term, keys, keyCount: keyCount + Number(rows[0]?.[0]) });
@@ -81,17 +81,19 @@ export class PayloadSearch {
     return narrowed(found);
   }
 
-  async #search(wanted: Wanted, place: PayloadPlace): Promise<Search> {
+  async #search(wanted: Wanted, position: PayloadPosition): Promise<Search> {
     const name = JSON.stringify(wanted);
-    const search = this.#searches.get(name) ?? (await this.#begin(place));
+    const search = this.#searches.get(name) ?? (await this.#begin(position));
     this.#searches.delete(name);
     this.#searches.set(name, search);
-    if (search.place.batch === place.batch) return search;
-    const isNew = `batch > ${search.place.batch} AND batch <= ${place.batch}`;
-    const isCandidate = search.place.batch === 0 ? await this.#findCandidates(wanted) : "true";
+    if (search.position.batch === position.batch) return search;
+    const isNew = `batch > ${search.position.batch} AND batch <= ${position.batch}`;
+    const isCandidate = search.position.batch === 0 ? await this.#findCandidates(wanted) : "true";
     // The engine skips rows unread only if each condition is about one column.
     const selects = wanted.columns.map((column) => {
-      const hasText = wanted.patterns.map((each) => containsAsTyped(column, each)).join(" OR ");
+      const hasText = wanted.patterns
+        .map((each) => containsCaseSensitiveSql(column, each))
+        .join(" OR ");
       return `SELECT payload_key FROM ${PAYLOAD_TABLE}
         WHERE ${isCandidate} AND ${isNew} AND (${hasText})`;
     });
@@ -99,7 +101,7 @@ export class PayloadSearch {
       `INSERT INTO ${search.table} ${selects.join(" UNION ALL ")}`,
     );
     search.keyCount += Number(rows[0]?.[0]);
-    search.place = place;
+    search.position = position;
     return search;
   }
 
@@ -110,17 +112,17 @@ export class PayloadSearch {
     return isNoneOf(rows.map(([block]) => Number(block)));
   }
 
-  async #begin({ edition }: PayloadPlace): Promise<Search> {
+  async #begin({ edition }: PayloadPosition): Promise<Search> {
     const name = `found_${++this.#lastNumber}`;
     await this.#connection.run(`CREATE TEMP TABLE ${name} (payload_key UBIGINT)`);
-    return { table: `temp.${name}`, place: { edition, batch: 0 }, keyCount: 0 };
+    return { table: `temp.${name}`, position: { edition, batch: 0 }, keyCount: 0 };
   }
 
-  async #makeRoom(used: ReadonlySet<string>, { edition }: PayloadPlace): Promise<void> {
+  async #evict(used: ReadonlySet<string>, { edition }: PayloadPosition): Promise<void> {
     let keyCount = [...this.#searches.values()].reduce((sum, each) => sum + each.keyCount, 0);
     for (const [name, search] of this.#searches) {
       const isFull = this.#searches.size > SEARCHES_MAX || keyCount > KEYS_MAX;
-      if (search.place.edition === edition && (used.has(name) || !isFull)) continue;
+      if (search.position.edition === edition && (used.has(name) || !isFull)) continue;
       this.#searches.delete(name);
       keyCount -= search.keyCount;
       await this.#connection.run(`DROP TABLE ${search.table}`);
@@ -132,7 +134,7 @@ export class PayloadSearch {
  * Narrows large sets of matches to the keys of the rarest term. All terms have to match, so the
  * engine need not build tables of the other keys.
  */
-function narrowed(found: readonly Found[]): FoundKeys {
+function narrowed(found: readonly Found[]): PayloadMatches {
   const [rarest] = found
     .filter(({ term }) => !term.isNot)
     .sort((left, right) => left.keyCount - right.keyCount);
@@ -153,7 +155,7 @@ function searchedIn(terms: readonly FilterTerm[]) {
 }
 
 function wantedBy(field: PayloadField, patterns: readonly TextPattern[]): Wanted {
-  const lowered = patterns.map(({ parts }) => ({ parts: parts.map(inOneCase) }));
+  const lowered = patterns.map(({ parts }) => ({ parts: parts.map(foldCase) }));
   return { columns: COLUMNS[field], patterns: lowered };
 }
 
@@ -169,6 +171,6 @@ function isNoneOf(blocks: readonly number[]): string {
   // The first and the last bit stand for all blocks before and after the given range.
   const bits = new Array<number>((blocks.at(-1) ?? first) - first + 3).fill(1);
   for (const block of blocks) bits[block - first + 1] = 0;
-  const place = `least(greatest(block::BIGINT - ${first - 1}, 0), ${bits.length - 1})::INTEGER`;
-  return `get_bit('${bits.join("")}'::BIT, ${place}) = 1`;
+  const bitIndex = `least(greatest(block::BIGINT - ${first - 1}, 0), ${bits.length - 1})::INTEGER`;
+  return `get_bit('${bits.join("")}'::BIT, ${bitIndex}) = 1`;
 }

@@ -6,9 +6,9 @@ const ERROR_CHARACTERS_MAX = 300;
  * Matches ids, long hexadecimal numbers and numbers, which differ between errors that have the same
  * cause.
  */
-const DIFFERENT = /\b(?:[a-z]{2,6}_1[0-9A-Za-z]{10,}|[0-9a-f]{8}[0-9a-f-]{4,}|\d[\d.:-]*)\b/gi;
+const VARIABLE_PARTS = /\b(?:[a-z]{2,6}_1[0-9A-Za-z]{10,}|[0-9a-f]{8}[0-9a-f-]{4,}|\d[\d.:-]*)\b/gi;
 /** Replaces each variable part of an error message. */
-export const DIFFERS = "…";
+export const VARIABLE_PART_MARK = "…";
 
 /**
  * True if the invocation holds its key's lock, so that other exclusive calls for that key have to
@@ -32,7 +32,7 @@ export function errorOf(row: InvocationRow): string | undefined {
  * same problem.
  */
 export function problemOf(row: InvocationRow): string | undefined {
-  return errorOf(row)?.replaceAll(DIFFERENT, DIFFERS);
+  return errorOf(row)?.replaceAll(VARIABLE_PARTS, VARIABLE_PART_MARK);
 }
 
 function failureOf({ completionFailure, attempt }: InvocationRow): Failure | undefined {

@@ -10,7 +10,14 @@ import { STATES, type State, UNFINISHED } from "#core/filter-words/index";
 import { findCauses } from "./causes.ts";
 import { IS_RUN, IS_UNFINISHED } from "./conditions.ts";
 import { type Row, type RowSource, readByState, timeBefore } from "./row-source.ts";
-import { MINUTE_MS, readDue, readEnded, readMinutes, spread, stepsUntil } from "./timeline.ts";
+import {
+  bucketsUntil,
+  MINUTE_MS,
+  readDue,
+  readEnded,
+  readMinutes,
+  sumByBucket,
+} from "./timeline.ts";
 
 const HANDLERS_MAX = 500;
 const DEPLOYMENTS_MAX = 200;
@@ -59,9 +66,9 @@ export async function summarize(
   const total = countsOf(counted);
   const byHandler = Map.groupBy(counted, ({ service, handler }) => nameOf(service, handler));
   const nowMs = Date.now();
-  const hour = stepsUntil(nowMs);
+  const hour = bucketsUntil(nowMs);
   const minutes = await readMinutes(source, hour);
-  const lately = spread(minutes, hour).slice(-5);
+  const lately = sumByBucket(minutes, hour).slice(-5);
   const paces = await readPaces(source, lately.reduce((sum, count) => sum + count) > BUSY_RUNS);
   const minutesOf = Map.groupBy(minutes, ({ service, handler }) => nameOf(service, handler));
   const handlers = [...byHandler].map(([name, rows]): HandlerSummary => {
@@ -72,7 +79,7 @@ export async function summarize(
       last_5_minutes: paces.last_5_minutes.get(name) ?? NOTHING,
       last_hour: paces.last_hour.get(name) ?? NOTHING,
       last_day: paces.last_day.get(name) ?? NOTHING,
-      per_minute: spread(minutesOf.get(name) ?? [], hour),
+      per_minute: sumByBucket(minutesOf.get(name) ?? [], hour),
     };
   });
   handlers.sort((left, right) => weightOf(right) - weightOf(left));

@@ -29,14 +29,14 @@ const HALF_HOURS = 48;
  * Time buckets of equal length. `first` counts buckets since the Unix epoch, as the `step` column
  * of rows does.
  */
-export interface Steps {
+export interface TimeBuckets {
   readonly first: number;
   readonly length: number;
   readonly stepMs: number;
 }
 
 /** Returns the buckets up to now. The last bucket is still in progress. */
-export function stepsUntil(nowMs: number, length = MINUTES, stepMs = MINUTE_MS): Steps {
+export function bucketsUntil(nowMs: number, length = MINUTES, stepMs = MINUTE_MS): TimeBuckets {
   return { first: Math.floor(nowMs / stepMs) - length + 1, length, stepMs };
 }
 
@@ -44,7 +44,11 @@ export function stepsUntil(nowMs: number, length = MINUTES, stepMs = MINUTE_MS):
  * Sums a column by bucket. Rows outside the range count for the nearest bucket, since the clocks of
  * nodes differ.
  */
-export function spread(rows: readonly Row[], { first, length }: Steps, column = "count"): number[] {
+export function sumByBucket(
+  rows: readonly Row[],
+  { first, length }: TimeBuckets,
+  column = "count",
+): number[] {
   const counts = new Array<number>(length).fill(0);
   for (const row of rows) {
     const index = Math.max(0, Math.min(length - 1, Number(row["step"]) - first));
@@ -56,7 +60,10 @@ export function spread(rows: readonly Row[], { first, length }: Steps, column = 
 const COUNTS = "count(*) AS count, count(*) FILTER (completion_result = 'failure') AS failed";
 
 /** Ended invocations by `service`, `handler` and `step`. */
-export async function readMinutes(source: RowSource, { first, length }: Steps): Promise<Row[]> {
+export async function readMinutes(
+  source: RowSource,
+  { first, length }: TimeBuckets,
+): Promise<Row[]> {
   const fresh = first + length - FRESH_MINUTES;
   const all = await source.recall(`minutes from ${first}`, countEnded(source, first * MINUTE_MS));
   const earlier = all.filter(({ step }) => Number(step) >= first && Number(step) < fresh);
@@ -95,8 +102,8 @@ function countEnded({ table }: RowSource, fromMs: number, untilMs?: number): str
  *
  * @param minutes the result of `readMinutes` for `hour`
  */
-export async function readEnded(source: RowSource, minutes: readonly Row[], hour: Steps) {
-  const day = stepsUntil((hour.first + hour.length - 1) * MINUTE_MS, HALF_HOURS, HALF_HOUR_MS);
+export async function readEnded(source: RowSource, minutes: readonly Row[], hour: TimeBuckets) {
+  const day = bucketsUntil((hour.first + hour.length - 1) * MINUTE_MS, HALF_HOURS, HALF_HOUR_MS);
   const recalled = await source.recall(
     "half hours",
     `SELECT ${COUNTS}, epoch_us(completed_at) // ${HALF_HOUR_MS * 1_000} AS step
@@ -116,13 +123,13 @@ export async function readEnded(source: RowSource, minutes: readonly Row[], hour
   return { last_hour: endedOf(minutes, hour), last_day: endedOf(rows, day) };
 }
 
-function endedOf(rows: readonly Row[], steps: Steps): EndedCounts {
-  return { ...overTime(rows, steps), failed: spread(rows, steps, "failed") };
+function endedOf(rows: readonly Row[], steps: TimeBuckets): EndedCounts {
+  return { ...overTime(rows, steps), failed: sumByBucket(rows, steps, "failed") };
 }
 
-function overTime(rows: readonly Row[], steps: Steps): CountSeries {
+function overTime(rows: readonly Row[], steps: TimeBuckets): CountSeries {
   const from = formatTime(steps.first * steps.stepMs);
-  return { from, step_ms: steps.stepMs, counts: spread(rows, steps) };
+  return { from, step_ms: steps.stepMs, counts: sumByBucket(rows, steps) };
 }
 
 /**

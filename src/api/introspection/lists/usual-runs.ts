@@ -13,7 +13,7 @@ interface LatestRuns {
   readonly ids: readonly string[];
 }
 
-interface Known {
+interface CachedRuns {
   readonly runs: Promise<LatestRuns | undefined>;
   untilMs: number;
 }
@@ -41,7 +41,7 @@ export class UsualRuns {
   readonly #engine: () => Promise<QueryEngine>;
   readonly #sqlIndex: SqlIndex;
   readonly #turns = new Semaphore();
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, CachedRuns>();
   #connection: Promise<EngineConnection> | undefined;
 
   constructor({ engine, sqlIndex }: { engine: () => Promise<QueryEngine>; sqlIndex: SqlIndex }) {
@@ -50,11 +50,11 @@ export class UsualRuns {
   }
 
   /** Returns an empty object while the index is being built. */
-  async answer(question: UsualRunQuery): Promise<{ readonly usual?: UsualRun | null }> {
+  async answer(query: UsualRunQuery): Promise<{ readonly usual?: UsualRun | null }> {
     if (!this.#isReady()) return {};
-    const runs = await this.#find(question);
+    const runs = await this.#find(query);
     if (runs === undefined) return { usual: null };
-    const latest = runs.ids.find((id) => id !== question.except) ?? null;
+    const latest = runs.ids.find((id) => id !== query.except) ?? null;
     return { usual: { median_ms: runs.medianMs, latest } };
   }
 
@@ -74,7 +74,7 @@ export class UsualRuns {
       known.untilMs = endMs + Math.max(KNOWN_MS_MIN, (endMs - startMs) / SHARE);
       return read;
     });
-    const known: Known = { runs, untilMs: Number.POSITIVE_INFINITY };
+    const known: CachedRuns = { runs, untilMs: Number.POSITIVE_INFINITY };
     this.#known.set(name, known);
     runs.catch(() => this.#known.delete(name));
     return runs;

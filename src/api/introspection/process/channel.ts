@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
 import { deserialize, serialize } from "node:v8";
-import { release } from "../results/release.ts";
+import { freeBuffer } from "../results/release.ts";
 
 const LENGTH_BYTES = 4;
 
@@ -46,6 +46,6 @@ export class Channel<Sent, Received> {
       this.#target = isLength ? Buffer.allocUnsafeSlow(target.readUInt32LE()) : this.#length;
       if (!isLength) this.#onMessage(deserialize(target) as Received);
     }
-    if (bytes.length === bytes.buffer.byteLength) release(bytes);
+    if (bytes.length === bytes.buffer.byteLength) freeBuffer(bytes);
   }
 }

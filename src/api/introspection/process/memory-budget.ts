@@ -35,7 +35,7 @@ export interface MemoryBudget {
 }
 
 /** Fills in the defaults, and leaves at least half of the engine's memory to statements. */
-export function budgetOf(settings: MemorySettings): MemoryBudget {
+export function memoryBudgetOf(settings: MemorySettings): MemoryBudget {
   const { isSecret, limitBytes = Number.POSITIVE_INFINITY } = settings;
   const engineBytes = Math.min(settings.engineBytes ?? ENGINE_BYTES, engineBytesWithin(limitBytes));
   const fitting = Math.max((limitBytes * 3) / 4, limitBytes - NODE_BYTES);

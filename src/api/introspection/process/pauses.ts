@@ -16,7 +16,7 @@ const PAUSED = new QueryError(
 );
 
 /** Delays the requests of a client that makes the query process restart again and again. */
-export class Pauses {
+export class ClientPauses {
   readonly #restartedAtMs = new Map<string, number>();
   readonly #pauses = new Map<string, Promise<unknown>>();
 

@@ -1,5 +1,5 @@
 /** Limits on the number of concurrent requests. */
-export interface PlaceCounts {
+export interface RequestSlotCounts {
   readonly inAll: number;
   /** Less than `inAll`, so that one client cannot take all slots. */
   readonly perClient: number;
@@ -11,12 +11,12 @@ interface Waiter {
 }
 
 /** Limits concurrent requests. A free slot goes to the waiting client that holds the fewest. */
-export class Places {
-  readonly #counts: PlaceCounts;
+export class RequestSlots {
+  readonly #counts: RequestSlotCounts;
   readonly #running: string[] = [];
   readonly #waiting: Waiter[] = [];
 
-  constructor(counts: PlaceCounts) {
+  constructor(counts: RequestSlotCounts) {
     this.#counts = counts;
   }
 

@@ -4,7 +4,11 @@ import { getPriority, setPriority } from "node:os";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { operatingSystem } from "#async/operating-system";
-import type { FromWorker, ToWorker, WorkerSettings } from "../queries/worker-protocol.ts";
+import type {
+  FromQueryProcess,
+  QueryProcessSettings,
+  ToQueryProcess,
+} from "../queries/worker-protocol.ts";
 import { Channel } from "./channel.ts";
 
 /** Describes why a query process ended without being stopped. */
@@ -22,10 +26,10 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 /** The settings and callbacks with which the node starts a query process. */
 export interface QueryProcessOptions {
   readonly url: URL;
-  readonly settings: WorkerSettings;
+  readonly settings: QueryProcessSettings;
   /** The node's environment. The process gets only the variables that it needs to run. */
   readonly environment: Environment;
-  readonly onMessage: (message: FromWorker) => void;
+  readonly onMessage: (message: FromQueryProcess) => void;
   /** Not called after `stop`. */
   readonly onEnd: (end: ProcessEnd) => void;
 }
@@ -59,7 +63,7 @@ const DETAIL_LENGTH_MAX = 4_000;
  */
 export class QueryProcess {
   readonly #child: ChildProcess;
-  readonly #channel: Channel<ToWorker, FromWorker> | undefined;
+  readonly #channel: Channel<ToQueryProcess, FromQueryProcess> | undefined;
   readonly #ended = Promise.withResolvers<void>();
   #isOver = false;
 
@@ -85,15 +89,15 @@ export class QueryProcess {
     errors.on("data", (bytes: Buffer) => {
       printed = `${printed}${bytes}`.slice(-DETAIL_LENGTH_MAX);
     });
-    this.#channel = new Channel(socket, (message: FromWorker) => {
+    this.#channel = new Channel(socket, (message: FromQueryProcess) => {
       if (!this.#isOver) onMessage(message);
     });
     // The child process must not keep the node's event loop alive.
     for (const handle of [child, errors, socket]) handle.unref();
-    stepBack(child.pid);
+    lowerPriority(child.pid);
   }
 
-  post(message: ToWorker): void {
+  post(message: ToQueryProcess): void {
     this.#channel?.send(message);
   }
 
@@ -134,7 +138,7 @@ function causeOf(printed: string): ProcessEnd["cause"] {
  * Lowers the priority of the process, so that calls get the CPU before SQL statements do. Threads
  * that start later inherit the priority.
  */
-function stepBack(processId: number): void {
+function lowerPriority(processId: number): void {
   try {
     setPriority(processId, Math.min(NICENESS_MAX, getPriority() + NICENESS));
   } catch {

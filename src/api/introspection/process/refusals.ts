@@ -4,7 +4,7 @@ import { QueryError, sqlError } from "../query-error.ts";
 import { engineBytesWithin } from "./memory-budget.ts";
 
 /** The progress of building the SQL index. */
-export interface Indexed {
+export interface IndexingProgress {
   readonly part: number;
   /** Omitted for tokens with limits, because the count includes rows that they may not see. */
   readonly rows: number | undefined;
@@ -21,12 +21,12 @@ export function isMemoryFull(error: unknown): boolean {
   return /^(?:Error: )?(?:[\w ]+: )*Out of Memory/.test(`${error}`);
 }
 
-export function tooLong(timeoutMs: number): QueryError {
+export function queryTimeoutError(timeoutMs: number): QueryError {
   const setting = `admin.query-engine.timeout is ${timeoutMs / 1_000} s`;
   return exhausted(`the query took too long and was cancelled (${setting})`);
 }
 
-export function tooLarge(memoryBytesMax: number): QueryError {
+export function queryMemoryError(memoryBytesMax: number): QueryError {
   const isLowered = memoryBytesMax >= engineBytesWithin(operatingSystem.memoryLimitBytes());
   const cause = isLowered
     ? "the container's memory limit leaves"
@@ -35,12 +35,12 @@ export function tooLarge(memoryBytesMax: number): QueryError {
   return exhausted(`the query needs more memory than all queries may use (${setting})`);
 }
 
-export function notStarted(timeoutMs: number): QueryError {
+export function queueTimeoutError(timeoutMs: number): QueryError {
   const setting = `admin.query-engine.timeout is ${timeoutMs / 1_000} s`;
   return new QueryError("TOO_MANY_REQUESTS", `The query waited too long for others (${setting})`);
 }
 
-export function notIndexed({ part, rows }: Indexed): QueryError {
+export function stillIndexingError({ part, rows }: IndexingProgress): QueryError {
   const progress = ` (${Math.floor(part * 100)} %${rows === undefined ? "" : `, ${rows} rows`})`;
   return exhausted(`Invocations are being indexed for SQL${progress}; ask again in a minute`);
 }

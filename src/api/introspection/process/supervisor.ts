@@ -1,18 +1,22 @@
 import { sleep } from "#async/sleep";
 import { backgroundScheduler } from "#async/timers";
 import type { Logger } from "#base/logger";
-import type { FromRequest, FromWorker, ToWorker } from "../queries/worker-protocol.ts";
+import type {
+  FromQueryProcess,
+  RequestUpdate,
+  ToQueryProcess,
+} from "../queries/worker-protocol.ts";
 import type { QueryError } from "../query-error.ts";
 import type { FromSqlIndex } from "../sql-index/index-protocol.ts";
-import { Pauses } from "./pauses.ts";
+import { ClientPauses } from "./pauses.ts";
 import type { ProcessEnd, QueryProcess, QueryProcessOptions } from "./query-process.ts";
 import {
   CANCELLED,
-  type Indexed,
-  notIndexed,
+  type IndexingProgress,
+  queryMemoryError,
+  queryTimeoutError,
   STALLED,
-  tooLarge,
-  tooLong,
+  stillIndexingError,
   UNAVAILABLE,
 } from "./refusals.ts";
 
@@ -20,15 +24,15 @@ import {
  * The node's side of a request to the query process: an SQL statement, or a list query
  * (`question`).
  */
-export interface Request {
+export interface SupervisedRequest {
   readonly kind: "statement" | "question";
   /** Identifies the client that sent the request. */
   readonly client: string;
   /** False once part of the response is on its way to the client. */
   readonly isRepeatable: boolean;
   /** Sends the request to the process. Called again, with a new id, if the process is replaced. */
-  start(queryId: number, post: (message: ToWorker) => void): void;
-  accept(message: FromRequest): void;
+  start(queryId: number, post: (message: ToQueryProcess) => void): void;
+  accept(message: RequestUpdate): void;
   /** Reports the failure to the client, unless the client already has its response. */
   fail(failure: QueryError): void;
   /** Called once, when no work remains for this request. */
@@ -37,9 +41,9 @@ export interface Request {
 
 type Process = Pick<QueryProcess, "post" | "stop" | "residentBytes">;
 
-export interface SupervisorOptions {
+export interface QuerySupervisorOptions {
   /** @param mayResume true if the new process may continue with the existing index files */
-  spawn(told: Pick<QueryProcessOptions, "onMessage" | "onEnd">, mayResume: boolean): Process;
+  spawn(callbacks: Pick<QueryProcessOptions, "onMessage" | "onEnd">, mayResume: boolean): Process;
   readonly timeoutMs: number;
   readonly memoryBytesMax: number;
   /** The process ends after that long without a request, unless it keeps an index. */
@@ -69,7 +73,7 @@ const TRIAL_MS_MIN = 1_000;
 const HARMLESS_MS_MAX = 2_000;
 
 interface Job {
-  readonly request: Request;
+  readonly request: SupervisedRequest;
   /** Undefined while the request is not running in a process. */
   queryId: number | undefined;
   attempts: number;
@@ -78,7 +82,7 @@ interface Job {
   timer: NodeJS.Timeout | undefined;
   state: "running" | "cancelled" | "stuck";
   /** The progress of the index, set while the request waits for it. */
-  indexed: (Indexed & { readonly hasGrown: boolean }) | undefined;
+  indexed: (IndexingProgress & { readonly hasGrown: boolean }) | undefined;
   readonly gone: PromiseWithResolvers<void>;
 }
 
@@ -89,13 +93,13 @@ interface Job {
  *
  * After a crash, the supervisor looks for the request that caused it. If there are several
  * suspects, it retries them one at a time, and blames the one that is being retried when the
- * process crashes again. `Pauses` delays a client that is blamed repeatedly.
+ * process crashes again. `ClientPauses` delays a client that is blamed repeatedly.
  */
-export class Supervisor {
-  readonly #options: SupervisorOptions;
+export class QuerySupervisor {
+  readonly #options: QuerySupervisorOptions;
   readonly #jobs = new Set<Job>();
   readonly #byId = new Map<number, Job>();
-  readonly #pauses = new Pauses();
+  readonly #pauses = new ClientPauses();
   #process: Process | undefined;
   #isReady = false;
   #mayResume = true;
@@ -110,16 +114,16 @@ export class Supervisor {
   #idleTimer: NodeJS.Timeout | undefined;
   #replaceTimer: NodeJS.Timeout | undefined;
 
-  constructor(options: SupervisorOptions) {
+  constructor(options: QuerySupervisorOptions) {
     this.#options = options;
   }
 
-  requests(kind: Request["kind"]): readonly Request[] {
+  requests(kind: SupervisedRequest["kind"]): readonly SupervisedRequest[] {
     return [...this.#jobs].map(({ request }) => request).filter((each) => each.kind === kind);
   }
 
   /** @param signal cancels the request when its client has disconnected */
-  run(request: Request, signal?: AbortSignal): void {
+  run(request: SupervisedRequest, signal?: AbortSignal): void {
     const job: Job = {
       request,
       queryId: undefined,
@@ -141,7 +145,7 @@ export class Supervisor {
    * Fails the request immediately, and tells the process to stop working on it. Does nothing if the
    * request is over.
    */
-  cancel(request: Request, failure: QueryError): void {
+  cancel(request: SupervisedRequest, failure: QueryError): void {
     const job = [...this.#jobs].find((each) => each.request === request);
     if (job?.state !== "running") return;
     job.state = "cancelled";
@@ -156,7 +160,7 @@ export class Supervisor {
   }
 
   /** Sends a message to the process, or drops it if there is no process. */
-  post(message: ToWorker): void {
+  post(message: ToQueryProcess): void {
     this.#process?.post(message);
   }
 
@@ -168,7 +172,7 @@ export class Supervisor {
   prepare(): void {
     if (this.#stopping !== undefined) return;
     this.#ensureProcess();
-    this.#restWhenIdle();
+    this.#stopWhenIdle();
   }
 
   /** Fails all requests, and ends the process with its index. */
@@ -210,7 +214,11 @@ export class Supervisor {
     if (indexed?.hasGrown === true) {
       job.indexed = { ...indexed, hasGrown: false };
       job.timer?.refresh();
-    } else this.cancel(request, indexed ? notIndexed(indexed) : tooLong(this.#options.timeoutMs));
+    } else
+      this.cancel(
+        request,
+        indexed ? stillIndexingError(indexed) : queryTimeoutError(this.#options.timeoutMs),
+      );
   }
 
   #beginGrace(job: Job): void {
@@ -224,7 +232,7 @@ export class Supervisor {
     }, graceMs);
   }
 
-  #accept(message: FromWorker): void {
+  #accept(message: FromQueryProcess): void {
     if ("queryId" in message) this.#acceptFor(this.#byId.get(message.queryId), message);
     else if (message.kind === "index-ready") this.#noteRestarted();
     else if (message.kind === "ready") {
@@ -232,11 +240,11 @@ export class Supervisor {
       for (const job of this.#byId.values()) if (job.state === "cancelled") this.#beginGrace(job);
     } else {
       this.#options.sqlIndex?.accept(message);
-      if (message.kind === "index-ended") this.#restWhenIdle();
+      if (message.kind === "index-ended") this.#stopWhenIdle();
     }
   }
 
-  #acceptFor(job: Job | undefined, message: FromRequest): void {
+  #acceptFor(job: Job | undefined, message: RequestUpdate): void {
     if (job === undefined) return;
     if (job.state === "running" && message.kind === "indexing") {
       job.indexed = message.indexed && { ...message.indexed, hasGrown: true };
@@ -281,9 +289,11 @@ export class Supervisor {
     const { logger, memoryBytesMax } = this.#options;
     if (cause === "failure") logger.error("The query process failed", { detail });
     else logger.warn("A query has exceeded a bound; restarting the query process", { cause });
-    const failure = { memory: tooLarge(memoryBytesMax), stalled: STALLED, failure: UNAVAILABLE }[
-      cause
-    ];
+    const failure = {
+      memory: queryMemoryError(memoryBytesMax),
+      stalled: STALLED,
+      failure: UNAVAILABLE,
+    }[cause];
     const slow = [...this.#byId.values()].filter((job) => job === this.#onTrial || isSlow(job));
     const { jobs, restarted } = this.#restart();
     const possible = jobs.filter((job) => isStatement(job) || slow.includes(job));
@@ -359,10 +369,10 @@ export class Supervisor {
     clearTimeout(job.timer);
     job.gone.resolve();
     job.request.onGone();
-    this.#restWhenIdle();
+    this.#stopWhenIdle();
   }
 
-  #restWhenIdle(): void {
+  #stopWhenIdle(): void {
     clearTimeout(this.#idleTimer);
     if (this.#process === undefined || this.#jobs.size > 0) return;
     this.#idleTimer = setTimeout(() => {
@@ -418,6 +428,6 @@ function mayRepeat({ state, request, attempts }: Job): boolean {
  * The key of a pause includes the kind, so a client whose statements are paused still gets its
  * lists.
  */
-function pauseOf({ kind, client }: Request): string {
+function pauseOf({ kind, client }: SupervisedRequest): string {
   return `${kind} ${client}`;
 }

@@ -6,9 +6,9 @@ import { writeSync } from "node:fs";
 import process from "node:process";
 import { Worker } from "node:worker_threads";
 
-const LOOK_MS = 10;
+const CHECK_MS = 10;
 /** While no request runs, the interval between checks that the node is still alive. */
-const REST_MS = 1_000;
+const IDLE_CHECK_MS = 1_000;
 const BEAT_MS = 250;
 /**
  * A main thread that computes this long without yielding counts as stalled, since it blocks all
@@ -36,11 +36,11 @@ function end(cause) {
 for (let beats, looks, sinceMs; ; ) {
   // Throws once the node has gone.
   try { process.kill(nodeId, 0); } catch { end("orphaned"); }
-  if (Atomics.wait(shared, ${WATCHED}, 0, ${REST_MS}) === "timed-out") continue;
+  if (Atomics.wait(shared, ${WATCHED}, 0, ${IDLE_CHECK_MS}) === "timed-out") continue;
   if (process.memoryUsage.rss() > bytesMax) end("memory");
   if (beats !== shared[${BEATS}]) [beats, looks, sinceMs] = [shared[${BEATS}], 0, cpuMs()];
-  if (++looks > ${STALL_MS / LOOK_MS} && cpuMs() - sinceMs > ${STALL_MS}) end("stalled");
-  Atomics.wait(shared, ${BEATS}, beats, ${LOOK_MS});
+  if (++looks > ${STALL_MS / CHECK_MS} && cpuMs() - sinceMs > ${STALL_MS}) end("stalled");
+  Atomics.wait(shared, ${BEATS}, beats, ${CHECK_MS});
 }`;
 
 export class Watchdog {

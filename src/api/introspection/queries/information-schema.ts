@@ -24,30 +24,40 @@ function informationTable(name: string, heads: readonly Head[], rows: readonly L
   });
 }
 
-const PLACE = ["text table_catalog", "text table_schema", "text table_name"] as const;
-const placeOf = ({ name }: AnyTable): Line => [CATALOG_NAME, SCHEMA_NAME, name];
+const TABLE_NAME_COLUMNS = ["text table_catalog", "text table_schema", "text table_name"] as const;
+const tableNameCellsOf = ({ name }: AnyTable): Line => [CATALOG_NAME, SCHEMA_NAME, name];
 const all = [...TABLES.values()];
 
 const columns = informationTable(
   "columns",
   [
-    ...PLACE,
+    ...TABLE_NAME_COLUMNS,
     ...(["text column_name", "uint64 ordinal_position", "text column_default"] as const),
     ...(["text is_nullable", "text data_type"] as const),
   ],
   all.flatMap((described) =>
     described.columns.map(({ name, type, isNullable }, index) => {
-      const facts = [name, index, undefined, isNullable === false ? "NO" : "YES", SQL_TYPES[type]];
-      return [...placeOf(described), ...facts];
+      const columnInfo = [
+        name,
+        index,
+        undefined,
+        isNullable === false ? "NO" : "YES",
+        SQL_TYPES[type],
+      ];
+      return [...tableNameCellsOf(described), ...columnInfo];
     }),
   ),
 );
 const tables = informationTable(
   "tables",
-  [...PLACE, "text table_type"],
-  all.map((each) => [...placeOf(each), each.isView === true ? "VIEW" : "BASE TABLE"]),
+  [...TABLE_NAME_COLUMNS, "text table_type"],
+  all.map((each) => [...tableNameCellsOf(each), each.isView === true ? "VIEW" : "BASE TABLE"]),
 );
-const views = informationTable("views", [...PLACE, "text definition"], all.map(placeOf));
+const views = informationTable(
+  "views",
+  [...TABLE_NAME_COLUMNS, "text definition"],
+  all.map(tableNameCellsOf),
+);
 const schemata = informationTable(
   "schemata",
   ["text catalog_name", "text schema_name"],

@@ -31,7 +31,7 @@ const VERSIONS = `SELECT id, CASE
   FROM ${SQL_INDEX_TABLE}`;
 
 /** True if the scan reads all journals, and nothing of their payloads. */
-export function isWorthKeeping({ table, columns, filters, rowsMax }: TableScan): boolean {
+export function isWorthCaching({ table, columns, filters, rowsMax }: TableScan): boolean {
   const { isOfJournals, payloads = [] } = tableNamed(table);
   const { invocationId, scope, withScopes } = filters[0] ?? {};
   const isWhole = filters.length === 1 && (invocationId ?? scope ?? withScopes) === undefined;
@@ -40,7 +40,7 @@ export function isWorthKeeping({ table, columns, filters, rowsMax }: TableScan):
 }
 
 /** The cached journal tables of one database. They are unusable after a failure. */
-export class KeptJournals {
+export class JournalCache {
   readonly #connection: EngineConnection;
   readonly #create: (table: string, scan: TableScan) => Promise<void>;
   /** The cached columns of each table, by the name that statements use for the table. */
@@ -59,21 +59,21 @@ export class KeptJournals {
    * @returns the name of the cached table, or undefined if it is much faster to read only the
    *   requested entries
    */
-  async update(asked: TableScan, readInto: ReadInto): Promise<string | undefined> {
-    const kept = this.#columns.get(asked.table) ?? [];
-    const wanted = new Set(["id", ...kept, ...asked.columns]);
+  async update(requested: TableScan, readInto: ReadInto): Promise<string | undefined> {
+    const kept = this.#columns.get(requested.table) ?? [];
+    const wanted = new Set(["id", ...kept, ...requested.columns]);
     const scan: TableScan = {
-      ...asked,
-      columns: tableNamed(asked.table)
+      ...requested,
+      columns: tableNamed(requested.table)
         .columns.map(({ name }) => name)
         .filter((name) => wanted.has(name)),
       filters: [LOCAL],
-      ...(asked.entries && { entries: ALL_ENTRIES }),
+      ...(requested.entries && { entries: ALL_ENTRIES }),
     };
-    const [rows, versions] = [`kept ${asked.table}`, `"versions of ${asked.table}"`];
+    const [rows, versions] = [`kept ${requested.table}`, `"versions of ${requested.table}"`];
     const ids = wanted.size === kept.length ? await this.#removeChanged(rows, versions) : undefined;
     if (ids === undefined) {
-      if (!isDeepStrictEqual(asked.entries, scan.entries)) return undefined;
+      if (!isDeepStrictEqual(requested.entries, scan.entries)) return undefined;
       // Versions are taken first, so a journal that changes meanwhile is read again next time.
       await this.#connection.run(`CREATE OR REPLACE TABLE ${versions} AS ${VERSIONS}`);
       await this.#create(rows, scan);
@@ -88,7 +88,7 @@ export class KeptJournals {
         filters: ids.map((invocationId) => ({ ...LOCAL, invocationId })),
       });
     }
-    this.#columns.set(asked.table, scan.columns);
+    this.#columns.set(requested.table, scan.columns);
     return rows;
   }
 

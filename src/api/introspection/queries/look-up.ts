@@ -2,11 +2,17 @@ import type { StoredJournalRun } from "#runtime/partition/stored-runs";
 import type { ClientView } from "#security/permissions/view";
 import { callTargetsOf } from "../call-targets.ts";
 import { TABLES } from "../catalogue.ts";
-import { conjuncts, type Expression, isPlain, parseQuery, type Query } from "../dialect/index.ts";
+import {
+  conjuncts,
+  type Expression,
+  isPlainSelect,
+  parseQuery,
+  type Query,
+} from "../dialect/index.ts";
 import { JournalDecoder } from "../journal-decoder.ts";
 import { encodeRows } from "../results/encode-rows.ts";
 import type { RowChunk } from "../results/row-chunk.ts";
-import type { Cell, TableFacts, TableSources } from "../table.ts";
+import type { Cell, TableContext, TableSources } from "../table.ts";
 import { sysJournal } from "../tables/sys-journal.ts";
 import { pagesOf, valuesOf } from "./pages.ts";
 import { planPointRead, selectRows } from "./point-read.ts";
@@ -17,13 +23,13 @@ import type { QueryFormat } from "./worker-protocol.ts";
 /** The sources and the context from which `lookUp` builds rows. */
 export interface LookUpOptions {
   readonly sources: TableSources;
-  readonly facts: TableFacts;
+  readonly tableContext: TableContext;
   /** Defines what the caller may see. `sources` already apply its limits. */
   readonly view: ClientView;
 }
 
 /** The result of trying to answer a statement on the node's event loop. */
-export interface LookedUp {
+export interface LookUpResult {
   /** The statement as text, or already prepared. The query process continues from this form. */
   readonly statement: string | PreparedStatement;
   /** The encoded response. Undefined if the query process has to run the statement. */
@@ -56,8 +62,8 @@ const JOURNAL_BYTES_MAX = BYTES_MAX / 4;
 export async function lookUp(
   sql: string,
   format: QueryFormat,
-  { sources, facts, view }: LookUpOptions,
-): Promise<LookedUp> {
+  { sources, tableContext, view }: LookUpOptions,
+): Promise<LookUpResult> {
   if (
     sql.length > STATEMENT_LENGTH_MAX ||
     !NAMES.test(sql) ||
@@ -85,7 +91,7 @@ export async function lookUp(
     // in the query process, which has a deadline.
     count += Math.max(1, rows.length);
     if (count > ROWS_MAX) return { statement };
-    const cells = valuesOf(columns, rows, facts);
+    const cells = valuesOf(columns, rows, tableContext);
     size += sizeOf(cells);
     if (size > BYTES_MAX) return { statement };
     const chunk = selectRows(read, cells, left);
@@ -108,7 +114,7 @@ function isFlat(sql: string): boolean {
     return false;
   }
   const { expressions, body, orderBy, limit, offset } = query;
-  if (expressions.length > 0 || body.kind !== "select" || !isPlain(body)) return false;
+  if (expressions.length > 0 || body.kind !== "select" || !isPlainSelect(body)) return false;
   const values = [
     ...body.items.map((item) => (item.kind === "star" ? undefined : item.expression)),
     ...conjuncts(body.where).flatMap(operandsOf),

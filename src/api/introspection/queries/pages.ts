@@ -4,7 +4,7 @@ import {
   type Cell,
   type Column,
   NO_VALUE,
-  type TableFacts,
+  type TableContext,
   type TableSources,
 } from "../table.ts";
 
@@ -62,12 +62,12 @@ async function* inTurn<Row>(
 export function valuesOf(
   columns: readonly Column<never>[],
   rows: readonly never[],
-  facts: TableFacts,
+  tableContext: TableContext,
 ): readonly Cell[][] {
   return columns.map(({ value }) => {
     const cells = new Array<Cell>(rows.length).fill(undefined);
     if (value === NO_VALUE) return cells;
-    for (let at = 0; at < rows.length; at++) cells[at] = value(rows[at] as never, facts);
+    for (let at = 0; at < rows.length; at++) cells[at] = value(rows[at] as never, tableContext);
     return cells;
   });
 }

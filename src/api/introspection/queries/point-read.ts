@@ -1,9 +1,9 @@
 import type { ScanFilter } from "#runtime/partition/index";
 import { TABLES } from "../catalogue.ts";
 import {
+  type ColumnEquality,
   conjuncts,
-  type Equality,
-  isPlain,
+  isPlainSelect,
   type Query,
   type Select,
   type SelectItem,
@@ -23,9 +23,12 @@ import type { PreparedStatement } from "./statement.ts";
 export interface PointRead {
   readonly scan: TableScan;
   /** For each result column, its position among the columns that the scan reads. */
-  readonly places: readonly { readonly place: number; readonly type: ColumnType }[];
+  readonly resultColumns: readonly { readonly position: number; readonly type: ColumnType }[];
   /** Equality conditions: the column at each position must have exactly one of the values. */
-  readonly conditions: readonly { readonly place: number; readonly values: ReadonlySet<unknown> }[];
+  readonly conditions: readonly {
+    readonly position: number;
+    readonly values: ReadonlySet<unknown>;
+  }[];
   readonly rowsMax: number;
 }
 
@@ -43,7 +46,7 @@ export function planPointRead({
   const [scan, ...others] = scans;
   if (isExplained || scan === undefined || others.length > 0) return undefined;
   if (expressions.length > 0 || offset !== undefined) return undefined;
-  if (body.kind !== "select" || !isPlain(body)) return undefined;
+  if (body.kind !== "select" || !isPlainSelect(body)) return undefined;
   const rowsMax = limit === undefined ? Number.POSITIVE_INFINITY : wholeNumber(limit);
   const [from] = body.from;
   const isAlone = body.from.length === 1 && from?.kind === "table" && !from.alias?.columns.length;
@@ -98,18 +101,18 @@ function readOf(
     rowsMax,
   }: {
     readonly items: readonly string[];
-    readonly equalities: readonly Equality[];
+    readonly equalities: readonly ColumnEquality[];
     readonly rowsMax: number;
   },
 ): PointRead {
-  const placeOf = (name: string): number => scan.columns.indexOf(name);
+  const positionOf = (name: string): number => scan.columns.indexOf(name);
   const typeOf = (name: string): ColumnType =>
     table.columns.find((column) => column.name === name)?.type ?? "text";
   return {
     scan,
-    places: items.map((name) => ({ place: placeOf(name), type: typeOf(name) })),
+    resultColumns: items.map((name) => ({ position: positionOf(name), type: typeOf(name) })),
     conditions: equalities.map(({ column, values }) => ({
-      place: placeOf(column),
+      position: positionOf(column),
       values: new Set(values),
     })),
     rowsMax,
@@ -140,20 +143,20 @@ function itemsOf(items: readonly SelectItem[], table: AnyTable): readonly string
 
 /** Returns the rows of a page that meet the conditions, or undefined if there are none. */
 export function selectRows(
-  { places, conditions }: PointRead,
+  { resultColumns, conditions }: PointRead,
   columns: readonly (readonly Cell[])[],
   rowsMax: number,
 ): RowChunk | undefined {
   const all = columns[0] ?? [];
   const isKept = (row: number): boolean =>
-    conditions.every(({ place, values }) => values.has(textOf(columns[place]?.[row])));
+    conditions.every(({ position, values }) => values.has(textOf(columns[position]?.[row])));
   const rows: number[] = [];
   for (let row = 0; row < all.length && rows.length < rowsMax; row++) {
     if (isKept(row)) rows.push(row);
   }
   if (rows.length === 0) return undefined;
-  return places.map(({ place, type }) => {
-    const cells = columns[place];
+  return resultColumns.map(({ position, type }) => {
+    const cells = columns[position];
     const isWhole = cells !== undefined && rows.length === all.length;
     const kept = isWhole ? cells : rows.map((row) => cells?.[row]);
     // Only durations and lists need converting for the encoders.

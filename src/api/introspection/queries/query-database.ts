@@ -5,7 +5,7 @@ import { toEngineValue } from "../results/engine-value.ts";
 import type { BufferedColumn } from "../sql-index/column-buffer.ts";
 import { RowAppender } from "../sql-index/row-appender.ts";
 import type { Cell, ColumnType } from "../table.ts";
-import { KeptJournals, type ReadInto } from "./kept-journals.ts";
+import { JournalCache, type ReadInto } from "./kept-journals.ts";
 import { columnsOf, type TableScan } from "./scan-plan.ts";
 
 const ENGINE_TYPES: Readonly<Record<ColumnType, string>> = {
@@ -51,13 +51,13 @@ export class QueryDatabases {
   readonly #engine: () => Promise<QueryEngine>;
   readonly #idle: QueryDatabase[] = [];
   /** The database with cached journals, while no query uses it. */
-  #keeper: QueryDatabase | undefined;
+  #cacheDatabase: QueryDatabase | undefined;
   /**
    * Resolves when the database with cached journals is back in the pool. The client may send its
    * next query before that.
    */
-  #keeperReturn: Promise<unknown> | undefined;
-  #keeperTimer: NodeJS.Timeout | undefined;
+  #cacheReturned: Promise<unknown> | undefined;
+  #cacheTimer: NodeJS.Timeout | undefined;
   #lastNumber = 0;
 
   constructor(engine: () => Promise<QueryEngine>) {
@@ -68,8 +68,9 @@ export class QueryDatabases {
    * Returns a database without tables, except for the cached journals if `wantsJournals` is set.
    */
   async take(wantsJournals: boolean): Promise<QueryDatabase> {
-    if (wantsJournals) await this.#keeperReturn;
-    const idle = (wantsJournals ? this.#swapKeeper(undefined) : undefined) ?? this.#idle.pop();
+    if (wantsJournals) await this.#cacheReturned;
+    const idle =
+      (wantsJournals ? this.#swapCacheDatabase(undefined) : undefined) ?? this.#idle.pop();
     if (idle !== undefined) return idle;
     const engine = await this.#engine();
     const connection = await engine.connect();
@@ -83,7 +84,7 @@ export class QueryDatabases {
   async giveBack(database: QueryDatabase, isSound: boolean): Promise<void> {
     // A database that may be broken is closed instead of reused.
     const isReused = isSound ? this.#reuse(database).catch(() => false) : undefined;
-    if (database.keptSinceMs !== undefined) this.#keeperReturn = isReused;
+    if (database.keptSinceMs !== undefined) this.#cacheReturned = isReused;
     if (!(await isReused)) await database.close();
   }
 
@@ -95,18 +96,18 @@ export class QueryDatabases {
     const leftMs = database.keptSinceMs + KEPT_MS - performance.now();
     if (leftMs <= 0 || (await database.countTableBytes()) > KEPT_BYTES_MAX) return false;
     const replaceBy = (next?: QueryDatabase) =>
-      void this.#swapKeeper(next)
+      void this.#swapCacheDatabase(next)
         ?.close()
         .catch(() => undefined);
     replaceBy(database);
-    this.#keeperTimer = setTimeout(replaceBy, leftMs).unref();
+    this.#cacheTimer = setTimeout(replaceBy, leftMs).unref();
     return true;
   }
 
-  #swapKeeper(next: QueryDatabase | undefined): QueryDatabase | undefined {
-    clearTimeout(this.#keeperTimer);
-    const before = this.#keeper;
-    this.#keeper = next;
+  #swapCacheDatabase(next: QueryDatabase | undefined): QueryDatabase | undefined {
+    clearTimeout(this.#cacheTimer);
+    const before = this.#cacheDatabase;
+    this.#cacheDatabase = next;
     return before;
   }
 }
@@ -118,7 +119,7 @@ export class QueryDatabase {
   readonly #name: string;
   readonly #tables = new Set<string>();
   readonly #views = new Map<string, string>();
-  readonly #journals: KeptJournals;
+  readonly #journals: JournalCache;
   /** The time at which the database first cached journals, or undefined if it caches none. */
   keptSinceMs: number | undefined;
 
@@ -126,7 +127,7 @@ export class QueryDatabase {
     this.#engine = engine;
     this.#connection = connection;
     this.#name = name;
-    this.#journals = new KeptJournals(connection, (table, scan) =>
+    this.#journals = new JournalCache(connection, (table, scan) =>
       this.#create(table, columnsOf(scan)),
     );
   }

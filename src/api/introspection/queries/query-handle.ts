@@ -1,17 +1,17 @@
 import type { StoredJournalRun } from "#runtime/partition/stored-runs";
 import type { ClientView } from "#security/permissions/view";
 import { callTargetsOf } from "../call-targets.ts";
-import type { Request } from "../process/supervisor.ts";
+import type { SupervisedRequest } from "../process/supervisor.ts";
 import { QueryError, sqlError, toQueryFailure } from "../query-error.ts";
-import { release } from "../results/release.ts";
-import type { AnyTable, TableFacts, TableSources } from "../table.ts";
+import { freeBuffer } from "../results/release.ts";
+import type { AnyTable, TableContext, TableSources } from "../table.ts";
 import { sysJournal } from "../tables/sys-journal.ts";
 import { packJournal } from "./journal-page.ts";
 import type { PageGate } from "./page-gate.ts";
 import { pagesOf, valuesOf } from "./pages.ts";
 import { type TableScan, tableNamed } from "./scan-plan.ts";
 import type { PreparedStatement } from "./statement.ts";
-import type { FromRequest, QueryFormat, ToWorker } from "./worker-protocol.ts";
+import type { QueryFormat, RequestUpdate, ToQueryProcess } from "./worker-protocol.ts";
 
 /** Replaces `rowsMax` for journals, because an entry costs far less than a row of another table. */
 const ENTRIES_MAX = 20_000_000;
@@ -36,7 +36,7 @@ export interface QueryHandleOptions {
   /** The sources already apply the limits of `view`. */
   readonly sources: TableSources;
   readonly view: ClientView;
-  readonly facts: TableFacts;
+  readonly tableContext: TableContext;
   /** The most rows that the query may read from one table. */
   readonly rowsMax: number;
   /** Shared by all queries. */
@@ -49,14 +49,14 @@ export interface QueryHandleOptions {
 /** One attempt to run the query in a query process. */
 interface Attempt {
   readonly queryId: number;
-  readonly post: (message: ToWorker) => void;
+  readonly post: (message: ToQueryProcess) => void;
 }
 
 /**
  * The node's side of one SQL query. It serves the table scans that the query process requests, and
  * passes the response on to the client.
  */
-export class QueryHandle implements Request {
+export class QueryHandle implements SupervisedRequest {
   readonly kind = "statement";
   readonly client: string;
   readonly onGone: () => void;
@@ -83,7 +83,7 @@ export class QueryHandle implements Request {
   /** Waits for the start of the response. */
   async answer(): Promise<QueryAnswer> {
     const contentType = await this.#started.promise;
-    return { contentType, chunks: this.#read(), release };
+    return { contentType, chunks: this.#read(), release: freeBuffer };
   }
 
   start(queryId: number, post: Attempt["post"]): void {
@@ -95,7 +95,7 @@ export class QueryHandle implements Request {
   }
 
   /** Handles a message from the query process. */
-  accept(message: FromRequest): void {
+  accept(message: RequestUpdate): void {
     switch (message.kind) {
       case "scan":
         if (this.#attempt !== undefined) void this.#serveScan(message.scan, this.#attempt);
@@ -181,18 +181,18 @@ export class QueryHandle implements Request {
   }
 
   async #sendPages(scan: TableScan, attempt: Attempt): Promise<void> {
-    const { sources, facts, gate } = this.#options;
+    const { sources, tableContext, gate } = this.#options;
     const { queryId } = attempt;
-    const asked = tableNamed(scan.table);
-    const table = asked.derived?.source ?? asked;
+    const requested = tableNamed(scan.table);
+    const table = requested.derived?.source ?? requested;
     const isJournal = table === sysJournal;
     const columns = table.columns.filter(({ name }) => scan.columns.includes(name));
     const rowsMax = isJournal ? ENTRIES_MAX : this.#options.rowsMax;
     let rowCount = 0;
-    const toMessage = (rows: readonly never[]): ToWorker => {
+    const toMessage = (rows: readonly never[]): ToQueryProcess => {
       if (!isJournal) {
         rowCount += rows.length;
-        return { kind: "page", queryId, columns: valuesOf(columns, rows, facts) };
+        return { kind: "page", queryId, columns: valuesOf(columns, rows, tableContext) };
       }
       const runs: readonly StoredJournalRun[] = rows;
       const callTargets = rowCount === 0 ? callTargetsOf(sources.schema()) : undefined;
@@ -212,7 +212,7 @@ export class QueryHandle implements Request {
         if (this.#attempt !== attempt) return;
         // A journal scan reads one more entry, because the entry after a call names its callee.
         if (scan.rowsMax !== undefined && rowCount >= scan.rowsMax + (isJournal ? 1 : 0)) return;
-        if (rowCount > rowsMax) throw tooManyRows(asked, rowsMax);
+        if (rowCount > rowsMax) throw tooManyRows(requested, rowsMax);
       }
     } finally {
       await pages.return(undefined);
@@ -220,7 +220,7 @@ export class QueryHandle implements Request {
   }
 
   /** Sends a page and waits until it was taken, so that at most one is on its way. */
-  #sendPage(page: ToWorker): Promise<void> {
+  #sendPage(page: ToQueryProcess): Promise<void> {
     this.#attempt?.post(page);
     return new Promise<void>((resolve) => {
       this.#wakeScan = resolve;

@@ -3,7 +3,7 @@ import { isWithinRestrictions, scopesWithin } from "#security/permissions/limits
 import type { ClientView } from "#security/permissions/view";
 import type { ResultColumn } from "../dialect/index.ts";
 import { JournalDecoder, type JournalRow } from "../journal-decoder.ts";
-import { isMemoryFull, tooLarge } from "../process/refusals.ts";
+import { isMemoryFull, queryMemoryError } from "../process/refusals.ts";
 import type { Watchdog } from "../process/watchdog.ts";
 import { QueryError, toQueryFailure } from "../query-error.ts";
 import { encodeRows } from "../results/encode-rows.ts";
@@ -13,19 +13,19 @@ import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
 import type { SqlIndex, SqlIndexProgress } from "../sql-index/sql-index.ts";
 import { type Cell, isWholeKey } from "../table.ts";
 import { unpackJournal } from "./journal-page.ts";
-import { isWorthKeeping } from "./kept-journals.ts";
+import { isWorthCaching } from "./kept-journals.ts";
 import { valuesOf } from "./pages.ts";
 import { type PointRead, planPointRead, selectRows } from "./point-read.ts";
 import type { QueryDatabase, QueryDatabases } from "./query-database.ts";
 import { readStatement } from "./read-statement.ts";
-import { columnsOf, sourceOf, type TableScan, tableNamed } from "./scan-plan.ts";
+import { columnsOf, sourceTableOf, type TableScan, tableNamed } from "./scan-plan.ts";
 import type { PreparedStatement } from "./statement.ts";
 import {
   CONTENT_TYPES,
-  type FromWorker,
+  type FromQueryProcess,
   type QueryFormat,
-  type ToWorker,
-  type WorkerSettings,
+  type QueryProcessSettings,
+  type ToQueryProcess,
 } from "./worker-protocol.ts";
 
 /** The interval between progress reports while a statement waits for the index. */
@@ -46,20 +46,20 @@ const SCOPE_ROWS_MAX = { ready: 1_000, unbuilt: 20_000 };
 type Pages = readonly (readonly Cell[][])[];
 
 /** The dependencies of a `QuerySession`. */
-export interface Surroundings {
+export interface QuerySessionOptions {
   /** Defines what the response may show. */
   readonly view: ClientView;
-  readonly settings: WorkerSettings;
+  readonly settings: QueryProcessSettings;
   readonly databases: QueryDatabases;
   /** Without an index, all tables are filled with rows that the node reads. */
   readonly sqlIndex: SqlIndex | undefined;
   readonly watchdog: Pick<Watchdog, "except">;
-  readonly send: (message: FromWorker) => void;
+  readonly send: (message: FromQueryProcess) => void;
 }
 
 /** Messages from the node to a running query. */
 export type ToSession = Exclude<
-  Extract<ToWorker, { readonly queryId: number }>,
+  Extract<ToQueryProcess, { readonly queryId: number }>,
   { readonly kind: "query" | "question" | "cancel" }
 >;
 
@@ -72,15 +72,15 @@ type ScanMessage = Exclude<ToSession, { readonly kind: "chunk-taken" }>;
  */
 export class QuerySession {
   readonly #queryId: number;
-  readonly #settings: WorkerSettings;
+  readonly #settings: QueryProcessSettings;
   readonly #view: ClientView;
   readonly #databases: QueryDatabases;
   readonly #sqlIndex: SqlIndex | undefined;
-  readonly #send: (message: FromWorker) => void;
+  readonly #send: (message: FromQueryProcess) => void;
   readonly #inbox: ScanMessage[] = [];
   #wakeScan: () => void = () => undefined;
   #wakeChunk: () => void = () => undefined;
-  readonly #watchdog: Surroundings["watchdog"];
+  readonly #watchdog: QuerySessionOptions["watchdog"];
   readonly #cancelled = new AbortController();
   readonly #over = Promise.withResolvers<void>();
   #hasStarted = false;
@@ -88,8 +88,8 @@ export class QuerySession {
   /** Resolves when the client has taken the last chunk. */
   #taken: Promise<void> | undefined;
 
-  constructor(queryId: number, surroundings: Surroundings) {
-    const { settings, databases, sqlIndex, watchdog, send, view } = surroundings;
+  constructor(queryId: number, options: QuerySessionOptions) {
+    const { settings, databases, sqlIndex, watchdog, send, view } = options;
     this.#watchdog = watchdog;
     this.#view = view;
     this.#queryId = queryId;
@@ -132,12 +132,13 @@ export class QuerySession {
           ? await readStatement(statement, this.#view, signal)
           : statement;
       // The watchdog would catch this too, but at the cost of a restart.
-      if (read.reading.valueBytes > memoryBytesMax) throw tooLarge(memoryBytesMax);
+      if (read.reading.valueBytes > memoryBytesMax) throw queryMemoryError(memoryBytesMax);
       await this.#answerSoundly(read, format);
       isDone = true;
       this.#send({ kind: "end", queryId: this.#queryId });
     } catch (error) {
-      const cause = signal.reason ?? (isMemoryFull(error) ? tooLarge(memoryBytesMax) : error);
+      const cause =
+        signal.reason ?? (isMemoryFull(error) ? queryMemoryError(memoryBytesMax) : error);
       const failure = toQueryFailure(cause, withoutLine);
       this.#send({ kind: "failed", queryId: this.#queryId, failure });
     } finally {
@@ -217,7 +218,7 @@ export class QuerySession {
    */
   #keeps(scan: TableScan): boolean {
     const isForAll = this.#view.limits === undefined && !this.#settings.isSecret;
-    return isForAll && this.#sqlIndex?.progress.state === "ready" && isWorthKeeping(scan);
+    return isForAll && this.#sqlIndex?.progress.state === "ready" && isWorthCaching(scan);
   }
 
   async #showKept(database: QueryDatabase, scan: TableScan): Promise<boolean> {
@@ -273,7 +274,7 @@ export class QuerySession {
     const { queueNumbers } = scan;
     const { limits } = this.#view;
     const selection = { from: SQL_INDEX_TABLE, version, queueNumbers, limits };
-    const rows = selectFromSqlIndex(sourceOf(scan), selection);
+    const rows = selectFromSqlIndex(sourceTableOf(scan), selection);
     await database.createView(scan.table, derived?.select(`(${rows})`) ?? rows);
   }
 
@@ -304,13 +305,13 @@ export class QuerySession {
    */
   async *#cellsOf(scan: TableScan, use: "once" | "kept"): AsyncGenerator<readonly Cell[][]> {
     const queryId = this.#queryId;
-    const facts = { serverVersion: this.#settings.serverVersion };
+    const tableContext = { serverVersion: this.#settings.serverVersion };
     const decoder = scan.entries && new JournalDecoder(scan.entries);
     const columns = columnsOf(scan);
     function* decoded(pages: Iterable<readonly JournalRow[]> = []): Iterable<readonly Cell[][]> {
       for (const rows of pages) {
         if (use === "once") decoder?.writer.rewind();
-        yield valuesOf(columns, rows as readonly never[], facts);
+        yield valuesOf(columns, rows as readonly never[], tableContext);
       }
     }
     this.#send({ kind: "scan", queryId, scan });
@@ -370,7 +371,7 @@ export class QuerySession {
  * stores instead.
  */
 function isIndexed(scan: TableScan): boolean {
-  const { indexed, isReadByKey } = sourceOf(scan);
+  const { indexed, isReadByKey } = sourceTableOf(scan);
   const isNamed = scan.filters.every(
     (filter) => filter.invocationId !== undefined || (isReadByKey === true && isWholeKey(filter)),
   );
@@ -384,7 +385,7 @@ function isIndexed(scan: TableScan): boolean {
 function scopeFiltersOf(scan: TableScan, limits: ClientView["limits"]) {
   const { filters } = scan;
   // Rows that fail these conditions would be read, and not counted.
-  if (sourceOf(scan).indexed?.where !== undefined) return undefined;
+  if (sourceTableOf(scan).indexed?.where !== undefined) return undefined;
   if ((limits?.services ?? limits?.keys ?? limits?.anyOf) !== undefined) return undefined;
   const named = filters.flatMap(({ scope }) => scope ?? []);
   const scopes = named.length === filters.length ? named : scopesWithin(limits);

@@ -13,26 +13,26 @@ import { tuneV8, withDefaultV8Flags } from "#platform/v8-flags";
 import { QueryEngine } from "../engine/query-engine.ts";
 import { InvocationLists } from "../lists/invocation-lists.ts";
 import { Channel } from "../process/channel.ts";
-import { CANCELLED, isMemoryFull, tooLarge } from "../process/refusals.ts";
+import { CANCELLED, isMemoryFull, queryMemoryError } from "../process/refusals.ts";
 import { Watchdog } from "../process/watchdog.ts";
 import { toQueryFailure } from "../query-error.ts";
 import { sqlIndexPaths, withCompanions } from "../sql-index/index-paths.ts";
 import { SqlIndex } from "../sql-index/sql-index.ts";
 import { QueryDatabases } from "./query-database.ts";
 import { QuerySession } from "./query-session.ts";
-import type { FromWorker, ToWorker, WorkerSettings } from "./worker-protocol.ts";
+import type { FromQueryProcess, QueryProcessSettings, ToQueryProcess } from "./worker-protocol.ts";
 
 /** The node passes the socket as the descriptor after standard input, output and error. */
 const SOCKET_DESCRIPTOR = 3;
 // The node starts this process with exactly these settings.
-const settings = JSON.parse(process.argv[2] ?? "") as WorkerSettings;
+const settings = JSON.parse(process.argv[2] ?? "") as QueryProcessSettings;
 const { folder, serverVersion, isSecret, memoryBytesMax } = settings;
 const watchdog = new Watchdog(settings.processBytesMax);
 const sessions = new Map<number, QuerySession>();
-const questions = new Map<number, AbortController>();
+const listQueries = new Map<number, AbortController>();
 const databases = new QueryDatabases(openEngine);
 const socket = new Socket({ fd: SOCKET_DESCRIPTOR });
-const channel = new Channel<FromWorker, ToWorker>(socket, accept);
+const channel = new Channel<FromQueryProcess, ToQueryProcess>(socket, accept);
 
 const notSearched = isSecret ? "encrypted" : settings.searchesPayloads ? undefined : "disabled";
 const paths = folder === undefined ? [] : sqlIndexPaths(folder);
@@ -47,7 +47,7 @@ const sqlIndex =
     : new SqlIndex({
         engine: openEngine,
         paths,
-        facts: { serverVersion },
+        tableContext: { serverVersion },
         memoryRowsMax: isSecret ? settings.memoryRowsMax : undefined,
         bytesMax: settings.indexBytesMax,
         isQuerying: () => watchdog.isWatching,
@@ -62,7 +62,7 @@ const lists =
   new InvocationLists({
     engine: openEngine,
     sqlIndex,
-    facts: { serverVersion },
+    tableContext: { serverVersion },
     notSearched,
     watchdog,
     isReplacement: settings.isReplacement,
@@ -95,7 +95,7 @@ void openEngine()
     send({ kind: "ready" });
   });
 
-function send(message: FromWorker): void {
+function send(message: FromQueryProcess): void {
   // Save the compile cache before the response ends, since the node may kill this process right
   // after that.
   if (message.kind === "end" && !hasAnswered) {
@@ -119,11 +119,11 @@ function openEngine(): Promise<QueryEngine> {
   return engine;
 }
 
-async function openIn(place: string | undefined): Promise<QueryEngine> {
-  if (place !== undefined) mkdirSync(place, { recursive: true });
+async function openIn(directory: string | undefined): Promise<QueryEngine> {
+  if (directory !== undefined) mkdirSync(directory, { recursive: true });
   return QueryEngine.open({
     memoryBytesMax,
-    spillFolder: isSecret ? undefined : place && join(place, "spill"),
+    spillFolder: isSecret ? undefined : directory && join(directory, "spill"),
     databasePaths: paths.flatMap(withCompanions),
   });
 }
@@ -133,33 +133,37 @@ function runningSessions(): readonly QuerySession[] {
   return [...sessions.values()].filter(({ hasDatabase }) => hasDatabase);
 }
 
-async function answer({ queryId, question, ...facts }: ToWorker & { kind: "question" }) {
+async function answer({
+  queryId,
+  question: listQuery,
+  ...requestContext
+}: ToQueryProcess & { kind: "question" }) {
   const client = new AbortController();
-  questions.set(queryId, client);
+  listQueries.set(queryId, client);
   const ask = () =>
-    assertPresent(lists, "lists need an index").answer(question, facts, client.signal);
+    assertPresent(lists, "lists need an index").answer(listQuery, requestContext, client.signal);
   try {
     const bytes = await ask().catch(async (error: unknown) => {
       const others = isMemoryFull(error) ? runningSessions() : [];
       if (others.length === 0) throw error;
       // Lists have priority: cancel the statements that have taken all memory, and retry.
-      await Promise.all(others.map((session) => session.cancel(tooLarge(memoryBytesMax))));
+      await Promise.all(others.map((session) => session.cancel(queryMemoryError(memoryBytesMax))));
       return ask();
     });
     send({ kind: "answer", queryId, bytes });
     send({ kind: "end", queryId });
   } catch (error) {
     await sqlIndex?.giveUpDamaged(error);
-    const cause = isMemoryFull(error) ? tooLarge(memoryBytesMax) : error;
+    const cause = isMemoryFull(error) ? queryMemoryError(memoryBytesMax) : error;
     send({ kind: "failed", queryId, failure: toQueryFailure(cause, (message) => message) });
   } finally {
-    questions.delete(queryId);
+    listQueries.delete(queryId);
   }
 }
 
-async function run({ queryId, statement, format, view }: ToWorker & { kind: "query" }) {
-  const surroundings = { settings, databases, sqlIndex, watchdog, send, view };
-  const session = new QuerySession(queryId, surroundings);
+async function run({ queryId, statement, format, view }: ToQueryProcess & { kind: "query" }) {
+  const options = { settings, databases, sqlIndex, watchdog, send, view };
+  const session = new QuerySession(queryId, options);
   sessions.set(queryId, session);
   await watchdog.during(() => session.run(statement, format));
   sessions.delete(queryId);
@@ -170,14 +174,14 @@ async function buildIndex(): Promise<void> {
   send({ kind: "index-ready" });
 }
 
-function accept(message: ToWorker): void {
+function accept(message: ToQueryProcess): void {
   if (message.kind === "build-index") void buildIndex();
   else if (!("queryId" in message)) sqlIndex?.accept(message);
   else if (message.kind === "question") void answer(message);
   else if (message.kind === "query") void run(message);
   else if (message.kind !== "cancel") sessions.get(message.queryId)?.accept(message);
   else {
-    questions.get(message.queryId)?.abort(CANCELLED);
+    listQueries.get(message.queryId)?.abort(CANCELLED);
     void sessions.get(message.queryId)?.cancel(CANCELLED);
   }
 }

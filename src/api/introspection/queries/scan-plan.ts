@@ -2,7 +2,7 @@ import { assertPresent } from "#base/assert";
 import { parseInvocationId, queueNumberIn } from "#core/model/index";
 import type { ScanFilter } from "#runtime/partition/index";
 import { TABLES } from "../catalogue.ts";
-import type { Equality, TableReading } from "../dialect/index.ts";
+import type { ColumnEquality, TableReads } from "../dialect/index.ts";
 import type { WantedEntries } from "../journal-decoder.ts";
 import type { AnyTable, PushedColumns } from "../table.ts";
 import { sysJournal } from "../tables/sys-journal.ts";
@@ -36,17 +36,17 @@ export function tableNamed(name: string): AnyTable {
 }
 
 /** Returns the table that the scan actually reads, which for a derived table is its source. */
-export function sourceOf(scan: TableScan): AnyTable {
+export function sourceTableOf(scan: TableScan): AnyTable {
   const table = tableNamed(scan.table);
   return table.derived?.source ?? table;
 }
 
 export function columnsOf(scan: TableScan): AnyTable["columns"] {
-  return sourceOf(scan).columns.filter(({ name }) => scan.columns.includes(name));
+  return sourceTableOf(scan).columns.filter(({ name }) => scan.columns.includes(name));
 }
 
 /** Plans what has to be read for a statement: tables, columns, filters, limits. */
-export function planScans(readings: readonly TableReading[]): readonly TableScan[] {
+export function planScans(readings: readonly TableReads[]): readonly TableScan[] {
   const byTable = Map.groupBy(readings, ({ table }) => table);
   const scans = [...byTable.values()].map(planTable);
   if (!scans.some(({ table }) => TABLES.get(table)?.derived?.needsRules)) return scans;
@@ -60,7 +60,7 @@ export function planScans(readings: readonly TableReading[]): readonly TableScan
   return [...rules, ...others];
 }
 
-function planTable(readings: readonly TableReading[]): TableScan {
+function planTable(readings: readonly TableReads[]): TableScan {
   // A table that the statement uses twice is read only once, so the conditions of one use cannot
   // narrow the scan.
   const [first, ...others] = readings;
@@ -87,7 +87,7 @@ function planTable(readings: readonly TableReading[]): TableScan {
 
 const ANY_ROW = { equalities: [], ranges: [], rowsMax: undefined };
 
-function entriesOf({ equalities, ranges }: Omit<TableReading, "table" | "columns">): WantedEntries {
+function entriesOf({ equalities, ranges }: Omit<TableReads, "table" | "columns">): WantedEntries {
   const indexes = ranges.filter(({ column }) => column === "index");
   return {
     indexMin: indexes.reduce((most, { min }) => Math.max(most, min), 0),
@@ -99,7 +99,7 @@ function entriesOf({ equalities, ranges }: Omit<TableReading, "table" | "columns
 /** Returns the numbers of the queues to which the conditions restrict the rows, if any. */
 function queueNumbersOf(
   { queueId }: PushedColumns,
-  equalities: readonly Equality[],
+  equalities: readonly ColumnEquality[],
 ): readonly bigint[] | undefined {
   const ids = equalities.find(({ column }) => column === queueId)?.values;
   return ids?.map(queueNumberIn).filter((number) => number !== undefined);
@@ -108,7 +108,7 @@ function queueNumbersOf(
 /** Returns scan filters that together cover every row that meets all the equalities. */
 function filtersOf(
   pushed: PushedColumns,
-  equalities: readonly Equality[],
+  equalities: readonly ColumnEquality[],
   common: ScanFilter,
 ): readonly ScanFilter[] {
   let filter = common;

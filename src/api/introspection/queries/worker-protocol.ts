@@ -4,7 +4,7 @@ import type { TokenRestrictions } from "#security/permissions/limits";
 import type { ClientView } from "#security/permissions/view";
 import type { CallTargets } from "../call-targets.ts";
 import type { MemoryBudget } from "../process/memory-budget.ts";
-import type { Indexed } from "../process/refusals.ts";
+import type { IndexingProgress } from "../process/refusals.ts";
 import type { QueryFailure } from "../query-error.ts";
 import type { FromSqlIndex, ToSqlIndex } from "../sql-index/index-protocol.ts";
 import type { Cell } from "../table.ts";
@@ -23,7 +23,7 @@ export const CONTENT_TYPES: Readonly<Record<QueryFormat, string>> = {
 };
 
 /** The invocations found so far that wait for something that will never happen. */
-export interface FoundLost {
+export interface LostInvocations {
   /** Concatenated invocation ids of 24 bytes each. */
   readonly ids: Uint8Array;
   /** Share of the search that is done. */
@@ -31,7 +31,7 @@ export interface FoundLost {
 }
 
 /** Messages from the node to the query process. */
-export type ToWorker =
+export type ToQueryProcess =
   | ToSqlIndex
   /**
    * Tells a replacement process to build or resume the index, because the previous process had one.
@@ -51,7 +51,7 @@ export type ToWorker =
        */
       readonly askedAtMs: number;
       /** Set if the query is about lost invocations. */
-      readonly lost?: FoundLost | undefined;
+      readonly lost?: LostInvocations | undefined;
     }
   | {
       readonly kind: "query";
@@ -82,9 +82,9 @@ export type ToWorker =
   | { readonly kind: "cancel"; readonly queryId: number };
 
 /** Messages from the query process to the node. */
-export type FromWorker =
+export type FromQueryProcess =
   | FromSqlIndex
-  | FromRequest
+  | RequestUpdate
   /** The process has loaded, and reads messages. */
   | { readonly kind: "ready" }
   /** The response to `build-index`, sent even if the build failed. */
@@ -93,14 +93,18 @@ export type FromWorker =
 /**
  * Messages from the query process about one statement or list query. The last is `end` or `failed`.
  */
-export type FromRequest =
+export type RequestUpdate =
   /** The JSON response to a list query. */
   | { readonly kind: "answer"; readonly queryId: number; readonly bytes: Uint8Array }
   /**
    * Reports progress while a statement waits for the index. `indexed` is undefined when the wait is
    * over.
    */
-  | { readonly kind: "indexing"; readonly queryId: number; readonly indexed: Indexed | undefined }
+  | {
+      readonly kind: "indexing";
+      readonly queryId: number;
+      readonly indexed: IndexingProgress | undefined;
+    }
   | { readonly kind: "scan"; readonly queryId: number; readonly scan: TableScan }
   /** The page is being stored; the next one may be sent. */
   | { readonly kind: "page-taken"; readonly queryId: number }
@@ -110,7 +114,7 @@ export type FromRequest =
   | { readonly kind: "failed"; readonly queryId: number; readonly failure: QueryFailure };
 
 /** The settings with which the node starts the query process. */
-export interface WorkerSettings extends MemoryBudget {
+export interface QueryProcessSettings extends MemoryBudget {
   readonly serverVersion: string;
   /**
    * The folder for the index and for data that spills from memory. If undefined, there is no index

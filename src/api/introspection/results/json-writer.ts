@@ -28,12 +28,12 @@ function wordsOf(print: (byte: number) => string): Uint32Array {
  * A frequently written text, stored as 32-bit words. Writing those is cheaper than a call that
  * copies bytes.
  */
-export interface Literal {
+export interface JsonLiteral {
   readonly words: readonly number[];
   readonly length: number;
 }
 
-export function literalOf(text: string): Literal {
+export function literalOf(text: string): JsonLiteral {
   const bytes = Buffer.from(`${text}\0\0\0`);
   const words = Array.from({ length: bytes.length >> 2 }, (_none, at) => bytes.readInt32LE(4 * at));
   return { words, length: bytes.length - 3 };
@@ -87,7 +87,7 @@ export class JsonWriter {
     return this;
   }
 
-  literal({ words, length }: Literal): this {
+  literal({ words, length }: JsonLiteral): this {
     this.#reserve(length + 3);
     const view = this.#view;
     const end = this.#end;

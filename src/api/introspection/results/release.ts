@@ -3,6 +3,6 @@
  * every few megabytes of a response would trigger a full garbage collection, which costs more than
  * producing them.
  */
-export function release({ buffer }: ArrayBufferView): void {
+export function freeBuffer({ buffer }: ArrayBufferView): void {
   (buffer as ArrayBuffer).transfer(0);
 }

@@ -38,7 +38,7 @@ import {
 import { writeUtf8 } from "#base/utf8";
 import type { ArrowType, ResultColumn } from "../dialect/index.ts";
 import { sqlError } from "../query-error.ts";
-import { release } from "./release.ts";
+import { freeBuffer } from "./release.ts";
 import { microsOfInterval } from "./result-json.ts";
 import { bytesIn, isBinary, isNull, type ResultValue, type RowChunk } from "./row-chunk.ts";
 
@@ -69,7 +69,8 @@ export async function* encodeArrow(
     // One writer would buffer all batches, so each batch is written as a separate stream whose head
     // and end are cut off.
     const batch = streamOf(schema, [rows]).subarray(headSize, -END_SIZE);
-    for (const { values } of children) if (values?.byteLength > RELEASED_BYTES_MIN) release(values);
+    for (const { values } of children)
+      if (values?.byteLength > RELEASED_BYTES_MIN) freeBuffer(values);
     yield batch;
   }
   yield empty.slice(headSize);
@@ -189,12 +190,12 @@ function endsOf(values: readonly { readonly length: number }[]): readonly number
 /** Concatenates texts or bytes. `ends` has 0, followed by the end offset of each value. */
 function joined(values: readonly ResultValue[]): { ends: Int32Array; data: Uint8Array } {
   const ends = new Int32Array(values.length + 1);
-  let room = 0;
+  let capacity = 0;
   for (const value of values) {
-    if (isBinary(value)) room += bytesIn(value).length;
-    else if (!isNull(value)) room += UTF8_BYTES_MAX * String(value).length;
+    if (isBinary(value)) capacity += bytesIn(value).length;
+    else if (!isNull(value)) capacity += UTF8_BYTES_MAX * String(value).length;
   }
-  const data = new Uint8Array(Buffer.allocUnsafeSlow(room).buffer);
+  const data = new Uint8Array(Buffer.allocUnsafeSlow(capacity).buffer);
   for (let index = 0, start = 0, end = 0; index < values.length; index++) {
     const value = values[index];
     const before = start;

@@ -8,7 +8,7 @@ import type {
 } from "@duckdb/node-api";
 import { shortestFloat } from "#base/shortest-float";
 import type { ArrowType, ResultColumn } from "../dialect/index.ts";
-import { JsonWriter, type Literal, literalOf } from "./json-writer.ts";
+import { type JsonLiteral, JsonWriter, literalOf } from "./json-writer.ts";
 import { bytesIn, isNull, type ResultValue, type RowChunk } from "./row-chunk.ts";
 
 const MICROS_PER_SECOND = 1_000_000n;
@@ -64,7 +64,7 @@ function writeRow(writer: JsonWriter, fields: readonly Field[], row: number): vo
 
 /** Writes the members of one column; a value that is the same as the last one is copied. */
 class Field {
-  readonly #key: Literal;
+  readonly #key: JsonLiteral;
   readonly #write: ValueWriter;
   values: readonly ResultValue[] = [];
   #last: ResultValue;

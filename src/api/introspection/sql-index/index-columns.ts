@@ -1,12 +1,12 @@
 import type { TokenRestrictions } from "#security/permissions/limits";
 import { quote } from "../engine/query-engine.ts";
 import {
+  alwaysNull,
   INVOCATION_COLUMNS,
   type InvocationColumn,
-  nothing,
   serverVersion,
 } from "../invocation-columns.ts";
-import { withinSql } from "../limits-sql.ts";
+import { restrictionsSql } from "../limits-sql.ts";
 import type { AnyTable, ColumnType } from "../table.ts";
 
 /** The form in which the index stores the values of a column. */
@@ -57,7 +57,7 @@ const SQL_TYPES: Readonly<Record<ColumnType, string>> = {
 
 /** The columns that the index stores for each invocation: those of all tables of invocations. */
 export const SQL_INDEX_COLUMNS: readonly SqlIndexColumn[] = Object.entries(INVOCATION_COLUMNS)
-  .filter(([, [, , value, , sql]]) => value !== nothing && value !== serverVersion && !sql)
+  .filter(([, [, , value, , sql]]) => value !== alwaysNull && value !== serverVersion && !sql)
   .map(([name, [type, , value, words = []]]) => {
     const sorted = [...new Set(words)].sort();
     const form = words.length > 0 ? "word" : FORMS[type];
@@ -74,7 +74,7 @@ const ALL_ROWS = 2n ** 63n - 1n;
  * values of other rows.
  */
 export function sqlIndexWithin(limits: TokenRestrictions | undefined, from: string): string {
-  const within = withinSql(limits);
+  const within = restrictionsSql(limits);
   return within === undefined ? from : `(SELECT * FROM ${from} WHERE ${within} LIMIT ${ALL_ROWS})`;
 }
 
@@ -113,7 +113,7 @@ function expressionOf(source: string, version: string): string {
   const [type, , value, , sql] = definition;
   if (sql !== undefined) return sql;
   if (value === serverVersion) return quote(version);
-  if (value === nothing) return `CAST(NULL AS ${SQL_TYPES[type]})`;
+  if (value === alwaysNull) return `CAST(NULL AS ${SQL_TYPES[type]})`;
   if (type === "duration") return `to_microseconds("${source}")`;
   if (type === "uint32-list") return `CAST("${source}" AS UINTEGER[])`;
   return `"${source}"`;

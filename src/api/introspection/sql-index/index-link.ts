@@ -6,9 +6,9 @@ import type { SqlIndexFeed } from "#runtime/partition/index";
 import type { KeySecrets } from "#security/encryption/index";
 import {
   type FromSqlIndex,
-  type SqlIndexAnswer,
+  INDEX_WORK_SLICE_MS,
   type SqlIndexRequest,
-  STRETCH_MS,
+  type SqlIndexResponse,
   type ToSqlIndex,
 } from "./index-protocol.ts";
 
@@ -33,7 +33,7 @@ const WAITING_BYTES_MAX = 64 * 1024 * 1024;
  * times as long.
  */
 const BUSY_SHARE = 0.7;
-const REST_MS = 3 * STRETCH_MS;
+const REST_MS = 3 * INDEX_WORK_SLICE_MS;
 /** An index ends after that long without queries. */
 const UNUSED_MS = 7 * 24 * 3_600_000;
 
@@ -107,9 +107,9 @@ export class SqlIndexLink {
   }
 
   async #answer(requestId: number, request: SqlIndexRequest): Promise<void> {
-    const askedIn = this.#processCount;
+    const requestingProcess = this.#processCount;
     const post = (message: ToSqlIndex): void => {
-      if (askedIn === this.#processCount) this.#options.post(message);
+      if (requestingProcess === this.#processCount) this.#options.post(message);
     };
     try {
       const answer = await this.#carryOut(request);
@@ -120,7 +120,7 @@ export class SqlIndexLink {
     }
   }
 
-  async #carryOut(request: SqlIndexRequest): Promise<SqlIndexAnswer> {
+  async #carryOut(request: SqlIndexRequest): Promise<SqlIndexResponse> {
     const { feed, busyShare = () => 0 } = this.#options;
     let isWhole = true;
     if (request.ask === "begin") {

@@ -3,9 +3,9 @@
 import type { KeySecrets } from "#security/encryption/index";
 
 /** While it reads rows, the index works this long before it asks the node whether to pause. */
-export const STRETCH_MS = 50;
+export const INDEX_WORK_SLICE_MS = 50;
 
-/** Requests from the index to the node. Each gets a `SqlIndexAnswer`. */
+/** Requests from the index to the node. Each gets a `SqlIndexResponse`. */
 export type SqlIndexRequest =
   /**
    * Start sending changes. `isResumed` means that the index continues from an earlier process's
@@ -27,7 +27,7 @@ export type SqlIndexRequest =
   | { readonly ask: "in-flight" };
 
 /** The node's response to a request of the index. It says where the index finds the rows. */
-export interface SqlIndexAnswer {
+export interface SqlIndexResponse {
   /** The folder of this node's store, or undefined if the store is in memory. */
   readonly directory: string | undefined;
   /** Partitions whose rows are in that store. */
@@ -62,7 +62,7 @@ export type ToSqlIndex =
   | {
       readonly kind: "index-answer";
       readonly requestId: number;
-      readonly answer: SqlIndexAnswer | undefined;
+      readonly answer: SqlIndexResponse | undefined;
       /** The reason why there is no response. */
       readonly failure: string | undefined;
     }

@@ -9,7 +9,7 @@ import {
 } from "#runtime/partition/feed/sql-index-source";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { quote } from "../engine/query-engine.ts";
-import type { TableFacts } from "../table.ts";
+import type { TableContext } from "../table.ts";
 import { CHUNK_ROWS } from "./column-buffer.ts";
 import { SQL_INDEX_COLUMNS } from "./index-columns.ts";
 import { SQL_INDEX } from "./index-paths.ts";
@@ -17,7 +17,7 @@ import { PAYLOAD_COLUMNS, PayloadTable, type PayloadWriter, payloadKey } from ".
 import type { PendingRow, TakenChanges } from "./pending-changes.ts";
 import { RowAppender } from "./row-appender.ts";
 import { withShownErrors } from "./shown-errors.ts";
-import { insertSorted, type SortMemory } from "./sorted-insert.ts";
+import { insertSorted, type SortMemoryBudget } from "./sorted-insert.ts";
 import { SLICE_MS, StateMarks } from "./state-marks.ts";
 
 /** The qualified name of the index table, valid in any statement. */
@@ -75,7 +75,7 @@ const keyView = new DataView(new ArrayBuffer(8));
  */
 export class SqlIndexStore {
   readonly #connection: EngineConnection;
-  readonly #facts: TableFacts;
+  readonly #tableContext: TableContext;
   readonly #keepsPayloads: boolean;
   readonly payloads: PayloadTable;
   readonly marks = new StateMarks();
@@ -88,10 +88,10 @@ export class SqlIndexStore {
   #unwrittenRows = 0;
 
   /** @param connection for this store alone; the database is attached */
-  constructor(connection: EngineConnection, facts: TableFacts, keepsPayloads: boolean) {
+  constructor(connection: EngineConnection, tableContext: TableContext, keepsPayloads: boolean) {
     this.#keepsPayloads = keepsPayloads;
     this.#connection = connection;
-    this.#facts = facts;
+    this.#tableContext = tableContext;
     this.payloads = new PayloadTable(connection);
   }
 
@@ -155,7 +155,7 @@ export class SqlIndexStore {
   async beginReading(): Promise<void> {
     // Sweep first, since the read may bring dropped invocations back.
     await this.payloads.sweep();
-    this.#beforeReading = this.payloads.place.batch;
+    this.#beforeReading = this.payloads.position.batch;
     await this.#connection.run(`CREATE OR REPLACE TABLE ${SQL_INDEX}.found (${DESCRIBED})`);
     await this.#connection.run(`CREATE OR REPLACE TABLE ${SQL_INDEX}.recent (${DESCRIBED})`);
     await this.#connection.run(`CREATE OR REPLACE TABLE ${SQL_INDEX}.touched (row_key UBIGINT)`);
@@ -169,7 +169,7 @@ export class SqlIndexStore {
   async addStale(ids: readonly Uint8Array[]): Promise<void> {
     const stale = new RowAppender(await this.#connection.appendTo("stale", SQL_INDEX), KEYS);
     for (const id of ids) {
-      stale.set(0, keyOf(id));
+      stale.set(0, rowKeyOf(id));
       stale.endRow();
     }
     stale.close();
@@ -222,7 +222,7 @@ export class SqlIndexStore {
       readonly keptIds: ReadonlySet<number>;
       readonly states: ReadonlyMap<number, NotedState>;
     },
-    memory: SortMemory,
+    memory: SortMemoryBudget,
   ): Promise<void> {
     const read = partitionIds.join(", ");
     const replaced = partitionIds.filter((id) => !keptIds.has(id)).join(", ") || "NULL";
@@ -266,7 +266,7 @@ export class SqlIndexStore {
     this.payloads.characterCount = 0;
     const read = `SELECT id, max(place) FROM ${STATES} GROUP BY id`;
     const rows = await this.#connection.read(read);
-    const places = new Map(rows.map(([id, at]) => [Number(id), Number(at)]));
+    const positions = new Map(rows.map(([id, at]) => [Number(id), Number(at)]));
     await this.#transact(async () => {
       await this.#connection.run(
         `DELETE FROM ${STATES} AS old USING (${read}) AS newest(id, place)
@@ -277,7 +277,7 @@ export class SqlIndexStore {
       if (this.#beforeReading === undefined) await this.payloads.sweep();
     });
     await this.#connection.run(`CHECKPOINT ${SQL_INDEX}`);
-    return places;
+    return positions;
   }
 
   async countRows(): Promise<number> {
@@ -298,7 +298,7 @@ export class SqlIndexStore {
   /** Returns a literal that changes whenever rows would be stored differently. */
   #format(): string {
     const payloads = this.#keepsPayloads ? PAYLOAD_COLUMNS : "";
-    return quote(`${FORMAT}, ${this.#facts.serverVersion}: ${DESCRIBED}; ${payloads}`);
+    return quote(`${FORMAT}, ${this.#tableContext.serverVersion}: ${DESCRIBED}; ${payloads}`);
   }
 
   /** Runs in the transaction of the rows, so a file never claims more than it has. */
@@ -328,7 +328,7 @@ export class SqlIndexStore {
     await this.#connection.run("DELETE FROM gone");
     const gone = new RowAppender(await this.#connection.appendTo("gone", "temp"), GONE);
     for (const { change, beforeMs } of rows) {
-      gone.set(0, keyOf(change.id));
+      gone.set(0, rowKeyOf(change.id));
       gone.set(1, beforeMs);
       gone.endRow();
     }
@@ -365,8 +365,8 @@ export class SqlIndexStore {
       if (added !== undefined) payloads?.add(added.key, input, added.result);
       const isSame = added?.createdAtMs === beforeMs;
       if (beforeMs === 0 || (isSame && added.keepsInput)) continue;
-      dropped.push(payloadKey(keyOf(change.id), beforeMs, true));
-      if (!isSame) dropped.push(payloadKey(keyOf(change.id), beforeMs, false));
+      dropped.push(payloadKey(rowKeyOf(change.id), beforeMs, true));
+      if (!isSame) dropped.push(payloadKey(rowKeyOf(change.id), beforeMs, false));
     }
     appender.close();
     payloads?.close();
@@ -374,7 +374,10 @@ export class SqlIndexStore {
   }
 
   #addRow(appender: RowAppender, change: RowChange) {
-    return addRow(appender, change, { facts: this.#facts, wantsInput: this.#keepsPayloads });
+    return addRow(appender, change, {
+      tableContext: this.#tableContext,
+      wantsInput: this.#keepsPayloads,
+    });
   }
 
   async #openPayloads(): Promise<PayloadWriter | undefined> {
@@ -392,7 +395,7 @@ export class SqlIndexStore {
  */
 export async function fillTable(
   connection: EngineConnection,
-  rows: { readonly name: string; readonly bytes: Uint8Array; readonly facts: TableFacts },
+  rows: { readonly name: string; readonly bytes: Uint8Array; readonly tableContext: TableContext },
 ): Promise<void> {
   await connection.run(`CREATE OR REPLACE TEMP TABLE ${rows.name} (${DESCRIBED})`);
   const appender = new RowAppender(await connection.appendTo(rows.name, "temp"), COLUMNS);
@@ -409,7 +412,7 @@ export async function fillKeys(
   await connection.run(`CREATE OR REPLACE TEMP TABLE ${name} (row_key UBIGINT)`);
   const appender = new RowAppender(await connection.appendTo(name, "temp"), KEYS);
   for (let start = 0; start < ids.length; start += ID_BYTES) {
-    appender.set(0, keyOf(ids.subarray(start, start + ID_BYTES)));
+    appender.set(0, rowKeyOf(ids.subarray(start, start + ID_BYTES)));
     appender.endRow();
   }
   appender.close();
@@ -418,22 +421,26 @@ export async function fillKeys(
 function addRow(
   appender: RowAppender,
   change: RowChange,
-  { facts, wantsInput = false }: { readonly facts: TableFacts; readonly wantsInput?: boolean },
+  {
+    tableContext,
+    wantsInput = false,
+  }: { readonly tableContext: TableContext; readonly wantsInput?: boolean },
 ) {
   const { id, partitionId, attempt, awaits } = change;
   const { status, input, result, keepsInput } = readIndexRow(change.status, wantsInput);
   const known = readInvocation({ id, partitionId, attempt, awaits }, status);
   const { createdAtMs, completedAtMs, state } = known;
-  const rowKey = keyOf(id);
+  const rowKey = rowKeyOf(id);
   const key = payloadKey(rowKey, createdAtMs, keepsInput);
-  const row = facts.showError === undefined ? known : withShownErrors(known, facts.showError);
+  const row =
+    tableContext.showError === undefined ? known : withShownErrors(known, tableContext.showError);
   appender.set(0, rowKey);
   appender.set(1, partitionId);
   appender.set(2, awaits);
   appender.set(3, key);
   appender.set(4, partitionKeyIn(id));
   let column = OWN_COLUMNS.length;
-  for (const { value } of COMPUTED_COLUMNS) appender.set(column++, value(row, facts));
+  for (const { value } of COMPUTED_COLUMNS) appender.set(column++, value(row, tableContext));
   appender.endRow();
   return { key, input, result, keepsInput, createdAtMs, completedAtMs, state };
 }
@@ -447,7 +454,7 @@ function partitionKeyIn(id: Uint8Array): bigint {
  * Returns the 64-bit row key of an invocation id. Two invocations that were created in the same
  * millisecond never share a key.
  */
-export function keyOf(id: Uint8Array): bigint {
+export function rowKeyOf(id: Uint8Array): bigint {
   for (let i = 0; i < 8; i++) {
     const at = PARTITION_KEY_BYTES + i;
     keyView.setUint8(i, (id[at] as number) ^ (id[at + 8] as number));

@@ -3,7 +3,12 @@ import type { EngineConnection } from "../engine/engine-connection.ts";
 import { SQL_INDEX } from "./index-paths.ts";
 import { lowerPlainText } from "./plain-text.ts";
 import { RowAppender } from "./row-appender.ts";
-import { OpenBlock, SIGNATURE_COLUMNS, SIGNATURE_TABLE, signatureRows } from "./signatures.ts";
+import {
+  OpenPayloadBlock,
+  SIGNATURE_COLUMNS,
+  SIGNATURE_TABLE,
+  signatureRows,
+} from "./signatures.ts";
 
 /** The beginnings of inputs and results in lower case, for searches; joined by `payload_key`. */
 export const PAYLOAD_TABLE = `${SQL_INDEX}.payload`;
@@ -26,7 +31,7 @@ const UNFLUSHED_CHARACTERS_MAX = 8 * 1024 * 1024;
 const THINNED_OUT = 8;
 
 /** A position in the payload table, from which a search continues an earlier one. */
-export interface PayloadPlace {
+export interface PayloadPosition {
   /** Changes whenever rows may have been added out of order. */
   readonly edition: symbol;
   /** All rows of batches up to this one are in the table. */
@@ -51,7 +56,7 @@ export function payloadKey(rowKey: bigint, createdAtMs: number, keepsInput: bool
  * Normalizes a text to the lower case that the table stores. The lower case of Σ and İ is not
  * always what people type.
  */
-export function inOneCase(text: string): string {
+export function foldCase(text: string): string {
   return text.toLowerCase().replaceAll("ς", "σ").replaceAll("i\u0307", "i");
 }
 
@@ -61,10 +66,10 @@ export function inOneCase(text: string): string {
  */
 export class PayloadTable {
   readonly #connection: EngineConnection;
-  readonly #block = new OpenBlock();
+  readonly #block = new OpenPayloadBlock();
   #lastBatch = 0;
   #hasDropped = false;
-  place: PayloadPlace = { edition: Symbol(), batch: 0 };
+  position: PayloadPosition = { edition: Symbol(), batch: 0 };
   /** Characters added since the caller last set this to 0. */
   characterCount = 0;
 
@@ -91,8 +96,8 @@ export class PayloadTable {
   }
 
   /** Makes the added rows visible to searches. Call it after the commit. */
-  publish(edition = this.place.edition): void {
-    this.place = { edition, batch: this.#lastBatch };
+  publish(edition = this.position.edition): void {
+    this.position = { edition, batch: this.#lastBatch };
   }
 
   /** Begins a batch. */
@@ -178,5 +183,5 @@ export class PayloadTable {
 /** Returns the text to search in. For plain ASCII, which most payloads are, it makes no string. */
 function textOf(payload: Uint8Array | undefined): string | Uint8Array {
   if (payload === undefined || encryptedKindOf(payload) !== undefined) return "";
-  return lowerPlainText(payload) ?? inOneCase(searchedText(payload));
+  return lowerPlainText(payload) ?? foldCase(searchedText(payload));
 }

@@ -5,7 +5,7 @@ import {
   type RowChange,
   readChanges,
 } from "#runtime/partition/feed/sql-index-source";
-import { release } from "../results/release.ts";
+import { freeBuffer } from "../results/release.ts";
 
 /** The pending update of one row of the index. */
 export interface PendingRow {
@@ -71,7 +71,7 @@ export class PendingChanges {
   takeBuffers(): () => void {
     const buffers = this.#rows.size === 0 ? this.#buffers : [];
     this.#buffers = [];
-    return () => buffers.forEach(release);
+    return () => buffers.forEach(freeBuffer);
   }
 
   /** Returns the partitions whose rows were replaced since the last call. */

@@ -33,7 +33,7 @@ export const SIGNATURE_COLUMNS = NAMES.map((name) =>
   name.startsWith("word") ? `${name} UINTEGER USING COMPRESSION uncompressed` : `${name} UINTEGER`,
 ).join(", ");
 
-/** Creates the appender that `OpenBlock.seal` writes to. */
+/** Creates the appender that `OpenPayloadBlock.seal` writes to. */
 export function signatureRows(appender: DuckDBAppender): RowAppender {
   return new RowAppender(appender, COLUMNS);
 }
@@ -41,7 +41,7 @@ export function signatureRows(appender: DuckDBAppender): RowAppender {
 /**
  * The block that currently receives payloads. It has no signature yet, so every search reads it.
  */
-export class OpenBlock {
+export class OpenPayloadBlock {
   number = 0;
   readonly #words = new Int32Array(WORDS);
   #characterCount = 0;

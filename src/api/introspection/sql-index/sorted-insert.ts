@@ -1,7 +1,7 @@
 import type { EngineConnection } from "../engine/engine-connection.ts";
 
 /** The memory budget of a sort. */
-export interface SortMemory {
+export interface SortMemoryBudget {
   readonly bytesMax: number;
   /** Frees whatever the engine has cached beyond the budget. */
   trim(): Promise<void>;
@@ -21,7 +21,7 @@ const PIECES_MAX = 12;
 export async function insertSorted(
   connection: EngineConnection,
   { table, rows }: { readonly table: string; readonly rows: string },
-  memory: SortMemory,
+  memory: SortMemoryBudget,
 ): Promise<void> {
   const cuts = await findCuts(connection, rows, memory.bytesMax);
   for (let piece = 0; piece <= cuts.length; piece++) {

@@ -10,17 +10,17 @@ import {
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { type QueryEngine, quote } from "../engine/query-engine.ts";
 import { isMemoryFull } from "../process/refusals.ts";
-import type { TableFacts } from "../table.ts";
+import type { TableContext } from "../table.ts";
 import { removeDatabase, SQL_INDEX } from "./index-paths.ts";
 import {
   type FromSqlIndex,
-  type SqlIndexAnswer,
+  INDEX_WORK_SLICE_MS,
   type SqlIndexRequest,
-  STRETCH_MS,
+  type SqlIndexResponse,
   type ToSqlIndex,
 } from "./index-protocol.ts";
 import { SqlIndexStore } from "./index-store.ts";
-import type { PayloadPlace } from "./payload-table.ts";
+import type { PayloadPosition } from "./payload-table.ts";
 import { PendingChanges, type TakenChanges } from "./pending-changes.ts";
 import { hideError, type ShowError } from "./shown-errors.ts";
 import type { StateChange } from "./state-marks.ts";
@@ -30,7 +30,7 @@ export interface SqlIndexOptions {
   readonly engine: () => Promise<QueryEngine>;
   /** The files that successive builds of the index use in turn. */
   readonly paths: readonly string[];
-  readonly facts: TableFacts;
+  readonly tableContext: TableContext;
   /**
    * Set if contents are encrypted. Up to this many rows, the index stays in memory and includes
    * error messages. With more rows it moves to a file and omits them.
@@ -109,7 +109,7 @@ const IDLE_SHARE = 1 / 3;
 const TRIM_MS = 1_000;
 /** The file is written when nothing was merged for that long. */
 const IDLE_MS = 30_000;
-const REST_MS = 30_000;
+const BACKOFF_MS = 30_000;
 /** The number of rows that are read before the build yields to other work. */
 const TURN_ROWS = 200;
 const NO_PARTITIONS: ReadonlySet<number> = new Set();
@@ -131,7 +131,7 @@ const DAMAGED = /Corrupt database file/;
 export class SqlIndex {
   readonly #options: SqlIndexOptions;
   readonly #turns = new Semaphore();
-  readonly #answers = new Map<number, PromiseWithResolvers<SqlIndexAnswer>>();
+  readonly #responses = new Map<number, PromiseWithResolvers<SqlIndexResponse>>();
   #lastRequestId = 0;
   #beginnings = 0;
   #pending = new PendingChanges();
@@ -153,7 +153,7 @@ export class SqlIndex {
   /** Decrypts an error. Undefined while there are no keys, and so no encrypted errors. */
   #openError: ((failure: Failure) => Failure) | undefined;
   /** No new build starts before this time. Set after a failed build, for example on a full disk. */
-  #restsUntilMs = 0;
+  #backoffUntilMs = 0;
   /** The time at which the build last resumed after a pause. */
   #restedAtMs = 0;
   #trimTimer: NodeJS.Timeout | undefined;
@@ -167,8 +167,8 @@ export class SqlIndex {
   }
 
   /** The current position of the payload table, or undefined if payloads are not searchable. */
-  get payloads(): PayloadPlace | undefined {
-    return this.#options.keepsPayloads ? this.#store?.payloads.place : undefined;
+  get payloads(): PayloadPosition | undefined {
+    return this.#options.keepsPayloads ? this.#store?.payloads.position : undefined;
   }
 
   /** Returns a symbol that stays the same until a change of this kind reaches the index. */
@@ -181,8 +181,8 @@ export class SqlIndex {
     if (message.kind === "index-changes") this.#addChanges(message.bytes);
     else if (message.kind === "index-end") void this.#turns.run(() => this.#end(undefined));
     else {
-      const answer = this.#answers.get(message.requestId);
-      this.#answers.delete(message.requestId);
+      const answer = this.#responses.get(message.requestId);
+      this.#responses.delete(message.requestId);
       if (message.answer !== undefined) answer?.resolve(message.answer);
       else answer?.reject(new Error(message.failure));
     }
@@ -194,7 +194,7 @@ export class SqlIndex {
    *   just failed
    */
   refresh(): Promise<boolean> {
-    if (performance.now() < this.#restsUntilMs) return Promise.resolve(false);
+    if (performance.now() < this.#backoffUntilMs) return Promise.resolve(false);
     // All callers share a refresh that has not started yet.
     this.#refresh ??= this.#guarded(async () => {
       this.#refresh = undefined;
@@ -208,7 +208,7 @@ export class SqlIndex {
    * not wait for a build of the index.
    */
   async readInFlight(): Promise<Uint8Array> {
-    return (await this.#ask({ ask: "in-flight" })).rows ?? EMPTY;
+    return (await this.#request({ ask: "in-flight" })).rows ?? EMPTY;
   }
 
   /** Pauses the reading of rows until `work` has settled. */
@@ -267,14 +267,14 @@ export class SqlIndex {
    * that before it sends more.
    */
   async #takeChanges(withAttempts: boolean, merge: () => Promise<unknown>) {
-    const asked = this.#ask({ ask: "catch-up", withAttempts });
+    const requested = this.#request({ ask: "catch-up", withAttempts });
     for (;;) {
       const full = Promise.withResolvers<undefined>();
       this.#onChanges = () => {
         if (this.#pending.byteCount > WAITING_BYTES_MAX / 2) full.resolve(undefined);
       };
       this.#onChanges();
-      const answer = await Promise.race([asked, full.promise]);
+      const answer = await Promise.race([requested, full.promise]);
       if (answer !== undefined) return answer;
       await merge();
     }
@@ -290,18 +290,18 @@ export class SqlIndex {
     const store = saved?.store ?? (await this.#create(connection));
     this.#store = store;
     this.#saved = saved?.states ?? NO_STATES;
-    const { keys } = await this.#ask({ ask: "begin", isResumed: saved !== undefined });
+    const { keys } = await this.#request({ ask: "begin", isResumed: saved !== undefined });
     this.#openError = keys && (await import("#security/encryption/index")).errorDecryptor(keys);
     return store;
   }
 
   async #create(connection: EngineConnection): Promise<SqlIndexStore> {
-    const { paths, facts } = this.#options;
+    const { paths, tableContext } = this.#options;
     if (!this.#isFile) {
       await connection.run(`ATTACH ':memory:' AS ${SQL_INDEX} (COMPRESS)`);
       const showError: ShowError = (failure, isStored) =>
         (isStored && this.#openError?.(failure)) || failure;
-      const store = new SqlIndexStore(connection, { ...facts, showError }, false);
+      const store = new SqlIndexStore(connection, { ...tableContext, showError }, false);
       await store.create();
       return store;
     }
@@ -317,10 +317,10 @@ export class SqlIndex {
     // lost.
     const options = `RECOVERY_MODE no_wal_writes, ${FILE_LAYOUT}`;
     await connection.run(`ATTACH ${quote(path)} AS ${SQL_INDEX} (${options})`);
-    const { facts, memoryRowsMax, keepsPayloads } = this.#options;
+    const { tableContext, memoryRowsMax, keepsPayloads } = this.#options;
     return new SqlIndexStore(
       connection,
-      memoryRowsMax === undefined ? facts : { ...facts, showError: hideError },
+      memoryRowsMax === undefined ? tableContext : { ...tableContext, showError: hideError },
       keepsPayloads,
     );
   }
@@ -351,7 +351,7 @@ export class SqlIndex {
   async #read(
     store: SqlIndexStore,
     partitionIds: ReadonlySet<number>,
-    { directory, storedIds }: SqlIndexAnswer,
+    { directory, storedIds }: SqlIndexResponse,
   ): Promise<void> {
     if (this.#complete.size === 0) this.progress = { state: "building", part: 0, rows: 0 };
     await store.beginReading();
@@ -367,7 +367,7 @@ export class SqlIndex {
         this.progress = { ...this.progress, part: index / partitionIds.size };
         const isStored = stored !== undefined && storedIds.includes(partitionId);
         if (isStored) await this.#readPartition(store, { stored, partitionId }, result);
-        else await this.#ask({ ask: "tell-all", partitionId });
+        else await this.#request({ ask: "tell-all", partitionId });
         if (!isStored || this.#isFull(store)) await this.#mergeWhileReading(store, result);
       }
       // Rows that were created during the read may also have been read, so their changes must all
@@ -433,8 +433,8 @@ export class SqlIndex {
     this.#requireMemoryFor(this.progress.rows);
     await new Promise<void>((resolve) => setImmediate(resolve));
     await this.#others;
-    if (performance.now() - this.#restedAtMs < STRETCH_MS) return;
-    await this.#ask({ ask: "rest" });
+    if (performance.now() - this.#restedAtMs < INDEX_WORK_SLICE_MS) return;
+    await this.#request({ ask: "rest" });
     this.#restedAtMs = performance.now();
   }
 
@@ -545,7 +545,8 @@ export class SqlIndex {
     const isTooLarge = !this.#isFile && (error === TOO_LARGE || isMemoryFull(error));
     if (isTooLarge) this.#isFile = true;
     const mayBeginAgain = isTooLarge || this.progress.state === "ready" || this.#saved.size > 0;
-    if (error !== undefined && !mayBeginAgain) this.#restsUntilMs = performance.now() + REST_MS;
+    if (error !== undefined && !mayBeginAgain)
+      this.#backoffUntilMs = performance.now() + BACKOFF_MS;
     this.progress = { state: "off", part: 0, rows: 0 };
     const store = this.#store;
     this.#store = undefined;
@@ -560,10 +561,10 @@ export class SqlIndex {
     for (const path of this.#options.paths) removeDatabase(path);
   }
 
-  #ask(request: SqlIndexRequest): Promise<SqlIndexAnswer> {
+  #request(request: SqlIndexRequest): Promise<SqlIndexResponse> {
     const requestId = ++this.#lastRequestId;
-    const answer = Promise.withResolvers<SqlIndexAnswer>();
-    this.#answers.set(requestId, answer);
+    const answer = Promise.withResolvers<SqlIndexResponse>();
+    this.#responses.set(requestId, answer);
     this.#options.send({ kind: "index-request", requestId, request });
     return answer.promise;
   }

@@ -112,7 +112,7 @@ const COUNTS: readonly QueueColumn[] = [
   ["timestamp first_runnable_at", "When it could start at the earliest", RUNNABLE_AT],
   ["text deployment", "Deployment that runs it to its end", "pinned_deployment_id"],
 ];
-const PLACE: readonly QueueColumn[] = [
+const STAGE_COLUMNS: readonly QueueColumn[] = [
   ["text stage", "inbox, running, suspended, paused or finished", "stage"],
   [
     "text status",
@@ -175,7 +175,7 @@ const sysVqueues = queueTable({
   columns: [
     OWN_PARTITION_KEY,
     ["text id", "Id of the queue", "vqueue_id"],
-    ...PLACE,
+    ...STAGE_COLUMNS,
     [
       "timestamp run_at",
       "When it should run, if it waits",
@@ -198,7 +198,7 @@ const sysVqueueEntryStatus = queueTable({
     OWN_PARTITION_KEY,
     ENTRY_ID,
     ["text vqueue_id", "Id of the queue", "vqueue_id"],
-    ...PLACE,
+    ...STAGE_COLUMNS,
     [
       "timestamp next_at",
       "When something happens next: it runs, or its result is deleted",

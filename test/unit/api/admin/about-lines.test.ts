@@ -1,13 +1,13 @@
 import { expect, test, vi } from "vitest";
-import { aboutOf, readAboutLines } from "#api/admin/views/about-lines";
-import type { Moment } from "#api/admin/views/invocation-view";
+import { readPayloadSummaries, summarisePayloads } from "#api/admin/views/about-lines";
+import type { InspectorContext } from "#api/admin/views/invocation-view";
 import { encodeInput, parseAboutFields, searchedText } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 
 const NOTHING = { input: [], result: [] };
 const fieldsOf = (input: string, declared: string) => {
   const payloads = { input: Buffer.from(input), result: Buffer.alloc(0) };
-  const { about } = aboutOf(payloads, parseAboutFields(declared).fields, NOTHING);
+  const { about } = summarisePayloads(payloads, parseAboutFields(declared).fields, NOTHING);
   return about.map(({ name, value }) => `${name}=${value}`).join(" ");
 };
 const ORDER = `{"order": {"id": 12345678901234567890}, "sum": 1240.00, "none": null,
@@ -51,10 +51,10 @@ test("other work has a turn between large inputs", async () => {
   }
   const partition = { tables: async () => ({ payloads }) } as unknown as InspectedPartition;
   const service = { handlers: [], options: { about: "order.1" } };
-  const moment = { schema: { latestRevision: () => ({ service }) } } as unknown as Moment;
+  const moment = { schema: { latestRevision: () => ({ service }) } } as unknown as InspectorContext;
   setImmediate(() => order.push("other work"));
 
-  await readAboutLines(partition, { ids: [], searched: NOTHING }, moment);
+  await readPayloadSummaries(partition, { ids: [], searched: NOTHING }, moment);
 
   expect(order).toEqual(["first", "other work", "second"]);
 });
@@ -70,7 +70,7 @@ test("what is found far behind the beginning comes with the name of its member",
   const input = Buffer.from(JSON.stringify({ note: "x".repeat(900), item: "red Sofa", n: 1 }));
   const searched = { input: [{ parts: ["sofa"] }], result: [] };
 
-  const about = aboutOf({ input, result: Buffer.from("sofa") }, [], searched);
+  const about = summarisePayloads({ input, result: Buffer.from("sofa") }, [], searched);
 
   expect(about.found).toEqual({ in: "input", text: '…"item":"red Sofa","n":1}' });
   expect(about.input).toHaveLength(201);

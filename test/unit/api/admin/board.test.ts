@@ -1,6 +1,6 @@
 // What operators keep for everyone: two nodes on the same documents.
 import { expect, test } from "vitest";
-import { Board, KNOWN_CAUSES_MAX, VIEWS_MAX } from "#api/admin/board/board";
+import { KNOWN_CAUSES_MAX, OperatorBoard, VIEWS_MAX } from "#api/admin/board/board";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import { MemoryDocuments, SILENT_LOGGER } from "../../../integration/admin/admin-harness.ts";
 
@@ -16,7 +16,13 @@ function twoNodes(format = 4) {
   const seen = { nowMs: 0, changes: 0 };
   const open = (onChange: () => void) => {
     const clock = { nowMs: () => seen.nowMs, monotonicMs: () => 0 };
-    return new Board({ documents, clock, logger: SILENT_LOGGER, format: () => format, onChange });
+    return new OperatorBoard({
+      documents,
+      clock,
+      logger: SILENT_LOGGER,
+      format: () => format,
+      onChange,
+    });
   };
   return { documents, seen, one: open(() => undefined), other: open(() => seen.changes++) };
 }

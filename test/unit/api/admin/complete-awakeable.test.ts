@@ -1,8 +1,8 @@
 // An awakeable is resolved through the admin API, as scripts do that try again.
 import { expect, test } from "vitest";
 import type { AdminServices } from "#api/admin/admin-services";
-import { completeWait } from "#api/admin/routes/complete-wait";
-import { findSteps, type StepsQuestion } from "#api/admin/views/journal-view";
+import { completeWaitRoute } from "#api/admin/routes/complete-wait";
+import { findSteps, type StepsQuery } from "#api/admin/views/journal-view";
 import { encodeJson } from "#base/json-bytes";
 import {
   encodeSignal,
@@ -24,7 +24,7 @@ function start(format: number) {
     journals: { view: () => ({ entries }) },
   };
   const read = async (question: (of: typeof state) => unknown) => question(state);
-  const inspect = async ({ name, request }: { name: string; request: StepsQuestion }) => {
+  const inspect = async ({ name, request }: { name: string; request: StepsQuery }) => {
     if (name === "console.invocation") return encodeJson({ ended_at: null, waiting_for: [] });
     if (format < 4) throw new Error(`The build before does not know ${name}`);
     return encodeJson(await findSteps({ read } as unknown as InspectedPartition, request));
@@ -42,7 +42,7 @@ function start(format: number) {
   } as unknown as AdminServices;
   const complete = (result: object) => {
     const asked = { params: { invocation_id: ID }, body: { awakeable: AWAKEABLE, ...result } };
-    return completeWait.handle(asked as never, services);
+    return completeWaitRoute.handle(asked as never, services);
   };
   return { entries, complete };
 }

@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { expect, test } from "vitest";
-import { isOfForeignPage } from "#api/admin/foreign-pages";
+import { isCrossSiteChange } from "#api/admin/foreign-pages";
 
 const OWN = { host: "stet.lan:9070", origin: "http://stet.lan:9070" };
 const FOREIGN = { host: "stet.lan:9070", origin: "http://evil.example" };
@@ -35,5 +35,5 @@ test.each<[boolean, string, string, IncomingHttpHeaders]>([
     { ...OWN, origin: "http://stet.lan.evil.example" },
   ],
 ])("foreign %s: %s", (isForeign, _name, method, headers) => {
-  expect(isOfForeignPage({ method, headers })).toBe(isForeign);
+  expect(isCrossSiteChange({ method, headers })).toBe(isForeign);
 });

@@ -1,11 +1,11 @@
 // Many pages with the same question cost what one costs.
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { LiveAnswers, type LiveClient } from "#api/admin/views/live-answers";
+import { type LiveClient, LiveResponses } from "#api/admin/views/live-answers";
 import type { InvocationId } from "#core/model/index";
 import { InvocationNotifier } from "#runtime/partition/changes/invocation-notifier";
 
 let feed: InvocationNotifier;
-let live: LiveAnswers;
+let live: LiveResponses;
 let leaving: AbortController;
 let value: number;
 let madeCount: number;
@@ -20,7 +20,7 @@ const question = {
 
 beforeEach(() => {
   feed = new InvocationNotifier();
-  live = new LiveAnswers(feed);
+  live = new LiveResponses(feed);
   leaving = new AbortController();
   value = 1;
   madeCount = 0;

@@ -1,7 +1,7 @@
 // Inputs in requests of the admin API: they are passed on, and nobody has to understand them.
 import { describe, expect, test } from "vitest";
 import type { AdminServices } from "#api/admin/admin-services";
-import { jsonAnswer } from "#api/admin/exchange";
+import { jsonResponse } from "#api/admin/exchange";
 import { parseBody } from "#api/admin/request-body";
 import type { Route, RouteRequest } from "#api/admin/route";
 import { callHandler } from "#api/admin/routes/call-handler";
@@ -46,7 +46,7 @@ describe("a schedule", () => {
 
   test.each(["create_schedule", "put_schedule"])("of %s keeps its input", async (operation) => {
     const definition = read(await bodyOf(find(operation), `${START}:${INPUT}}`));
-    const answer = jsonAnswer(200, { definition: printDefinition(definition) });
+    const answer = jsonResponse(200, { definition: printDefinition(definition) });
 
     expect(Buffer.from(definition.call.payload).toString()).toBe(INPUT);
     expect(Buffer.from(answer.body).toString()).toContain(`"json":${INPUT}`);

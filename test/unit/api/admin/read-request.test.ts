@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import { expect, test } from "vitest";
 import type { AdminError } from "#api/admin/admin-error";
-import { BodyRoom } from "#api/admin/body-size";
+import { BodyBudget } from "#api/admin/body-size";
 import { ALL_ROUTES } from "#api/admin/index";
 import { readRequest } from "#api/admin/read-request";
 import { assertPresent } from "#base/assert";
@@ -18,7 +18,7 @@ function post(path: string, count: number, outcomes: string[]): Promise<unknown>
   const headers = { "content-type": "application/json" };
   const sent = Array.from({ length: count }, () => {
     const request = Object.assign(Readable.from([BODY]), { headers }) as unknown as HttpRequest;
-    return readRequest(request, route, { search: "", hold: new BodyRoom(0).hold() }).then(
+    return readRequest(request, route, { search: "", hold: new BodyBudget(0).hold() }).then(
       () => outcomes.push(path),
       ({ code }: AdminError) => outcomes.push(code),
     );

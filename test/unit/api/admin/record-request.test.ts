@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import type { AllServices } from "#api/admin/admin-services";
-import { answerRecorded } from "#api/admin/record-request";
+import type { AllAdminServices } from "#api/admin/admin-services";
+import { handleWithAudit } from "#api/admin/record-request";
 import type { Route, RouteRequest } from "#api/admin/route";
 import type { Access } from "#base/operation";
 import { NO_AUDIT } from "#security/audit/no-audit";
@@ -11,17 +11,17 @@ const connection = { port: "admin", localPort: 9_070, remoteAddress: "10.0.0.1" 
 async function seesAll(role: "admin" | "reader", isOn: boolean, access: Access): Promise<boolean> {
   const query = vi.fn();
   const audit = { ...NO_AUDIT, isOn };
-  const services = { audit, introspection: { query } } as unknown as AllServices;
+  const services = { audit, introspection: { query } } as unknown as AllAdminServices;
   const route = {
     operation: { port: "admin", name: "list", access, subject: "state", text: "List" },
-    handle: async (_request: unknown, { introspection }: AllServices) => {
+    handle: async (_request: unknown, { introspection }: AllAdminServices) => {
       await introspection?.query("SELECT 1", "json", {});
       return { status: 200 };
     },
   } as unknown as Route;
   const identity = { name: "ada", proof: "token", roles: [role] } as const;
   const admitted = { route, identity, credentials: { headers: {}, connection } };
-  await answerRecorded(services, admitted, {} as RouteRequest<unknown, unknown>);
+  await handleWithAudit(services, admitted, {} as RouteRequest<unknown, unknown>);
   return query.mock.lastCall?.[2].view.seesPayloads;
 }
 

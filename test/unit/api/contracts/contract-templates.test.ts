@@ -2,7 +2,7 @@
 import { create } from "@bufbuild/protobuf";
 import { FieldDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
 import { describe, expect, test } from "vitest";
-import { aboutOf, aboutPathsOf } from "#api/admin/views/about-lines";
+import { aboutPathsOf, summarisePayloads } from "#api/admin/views/about-lines";
 import { ContractRegistry, ContractService } from "#api/contracts/index";
 import { readContract } from "#api/contracts/read-contract";
 import { assertPresent } from "#base/assert";
@@ -190,7 +190,7 @@ describe("a template", () => {
     const paths = aboutPathsOf(registry.view(), { service: "Orders", handler: "placeOrder" });
     const payloads = { input: overGrpc({ orderId: "o1" }), result: json(null) };
 
-    expect(aboutOf(payloads, paths, { input: [], result: [] }).about).toEqual([
+    expect(summarisePayloads(payloads, paths, { input: [], result: [] }).about).toEqual([
       { name: "order_id", value: "o1" },
     ]);
   });

@@ -1,12 +1,12 @@
 // The memory of the query process follows the settings.
 import { expect, test } from "vitest";
-import { budgetOf, type MemorySettings } from "#api/introspection/process/memory-budget";
+import { type MemorySettings, memoryBudgetOf } from "#api/introspection/process/memory-budget";
 
 const MIB = 1024 * 1024;
 
 /** Of process, engine and index, in MiB. */
 function sizesOf(settings: Partial<MemorySettings>): number[] {
-  const budget = budgetOf({ isSecret: false, ...settings });
+  const budget = memoryBudgetOf({ isSecret: false, ...settings });
   const { processBytesMax, memoryBytesMax, indexBytesMax } = budget;
   return [processBytesMax, memoryBytesMax, indexBytesMax].map((bytes) => Math.round(bytes / MIB));
 }
@@ -23,8 +23,8 @@ test("the index leaves half of the engine's memory to statements", () => {
 
 test("an index in memory has as many rows as its budget holds", () => {
   const secret = { isSecret: true };
-  expect(budgetOf(secret).memoryRowsMax).toBe(1_000_000);
-  expect(budgetOf({ ...secret, indexBytes: 30e6 }).memoryRowsMax).toBe(100_000);
+  expect(memoryBudgetOf(secret).memoryRowsMax).toBe(1_000_000);
+  expect(memoryBudgetOf({ ...secret, indexBytes: 30e6 }).memoryRowsMax).toBe(100_000);
 });
 
 test.each([

@@ -3,9 +3,9 @@ import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { EngineConnection } from "#api/introspection/engine/engine-connection";
 import { QueryEngine, quote } from "#api/introspection/engine/query-engine";
-import { withinSql } from "#api/introspection/limits-sql";
-import { conditionOn } from "#api/introspection/lists/conditions";
-import { fitsSql } from "#api/introspection/pattern-sql";
+import { restrictionsSql } from "#api/introspection/limits-sql";
+import { filterSql } from "#api/introspection/lists/conditions";
+import { matchesPatternSql } from "#api/introspection/pattern-sql";
 import { prepareStatement } from "#api/introspection/queries/statement";
 import { fitsPattern } from "#base/fits-pattern";
 import { parseFilter } from "#core/filter-words/index";
@@ -38,7 +38,9 @@ test("a pattern with stars fits the same texts as it does in a token", async () 
     })),
   );
 
-  const conditions = cases.map(({ pattern, each }) => fitsSql(quote(each), pattern.split("*")));
+  const conditions = cases.map(({ pattern, each }) =>
+    matchesPatternSql(quote(each), pattern.split("*")),
+  );
   const [found = []] = await connection.read(`SELECT ${conditions.join(", ")}`);
 
   expect(cases.filter(({ pattern, each }, at) => fitsPattern(pattern, each) !== found[at])).toEqual(
@@ -66,14 +68,14 @@ const STARS = `${"*e".repeat(20)}*order_id*`;
 
 function conditionOf(words: string): string {
   const filter = parseFilter(words);
-  return filter.ok ? conditionOn(filter.terms) : "";
+  return filter.ok ? filterSql(filter.terms) : "";
 }
 
 test.each([
   ["an error", conditionOf(`error:${STARS}`)],
   ["a key", conditionOf(`key:${STARS}`)],
   ["a text anywhere", conditionOf(`contains:${STARS}`)],
-  ["the limits of a token", withinSql({ keys: [STARS] })],
+  ["the limits of a token", restrictionsSql({ keys: [STARS] })],
 ])("many stars are matched at once in %s", async (_what, condition) => {
   const text = quote(TEXT);
   const row = `SELECT ${text} AS error, ${text} AS target_service_key, ${text} AS id`;

@@ -1,9 +1,9 @@
 // Deadlines, and what becomes of requests when their process ends; in virtual time.
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Places } from "#api/introspection/process/places";
+import { RequestSlots } from "#api/introspection/process/places";
 import type { QueryProcessOptions } from "#api/introspection/process/query-process";
-import { type Request, Supervisor } from "#api/introspection/process/supervisor";
-import type { ToWorker } from "#api/introspection/queries/worker-protocol";
+import { QuerySupervisor, type SupervisedRequest } from "#api/introspection/process/supervisor";
+import type { ToQueryProcess } from "#api/introspection/queries/worker-protocol";
 import type { Logger } from "#base/logger";
 
 const TIMEOUT_MS = 60_000;
@@ -11,18 +11,18 @@ const RESTART_MS = 1_000;
 
 /** Does nothing by itself. */
 interface Process extends Pick<QueryProcessOptions, "onMessage" | "onEnd"> {
-  readonly posted: ToWorker[];
+  readonly posted: ToQueryProcess[];
   readonly mayResume: boolean;
   isStopped: boolean;
 }
 
 let processes: Process[];
-let supervisor: Supervisor;
+let supervisor: QuerySupervisor;
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
   processes = [];
-  supervisor = new Supervisor({
+  supervisor = new QuerySupervisor({
     spawn(told, mayResume) {
       const process: Process = { ...told, mayResume, posted: [], isStopped: false };
       processes.push(process);
@@ -52,7 +52,7 @@ afterEach(() => vi.useRealTimers());
 const pass = (ms = 0) => vi.advanceTimersByTimeAsync(ms);
 const current = () => processes.at(-1) as Process;
 
-function send(client: string, kind: Request["kind"] = "statement") {
+function send(client: string, kind: SupervisedRequest["kind"] = "statement") {
   const left = new AbortController();
   const sent = {
     kind,
@@ -244,7 +244,7 @@ test("a process that is stopped leaves no index to go on with", async () => {
 });
 
 test("one client cannot take all places, and a free one goes to who has the fewest", async () => {
-  const places = new Places({ inAll: 3, perClient: 2 });
+  const places = new RequestSlots({ inAll: 3, perClient: 2 });
   const entered: string[] = [];
   const enter = (client: string) => places.take(client).finally(() => entered.push(client));
   const [, , , ofBob] = ["ada", "ada", "ada", "bob", "bob", "eve"].map(enter);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { connectionFacts, kafkaFacts, printFilter } from "#api/admin/route-facts";
+import { connectionAuditDetails, kafkaAuditDetails, printFilter } from "#api/admin/route-facts";
 import { Secret } from "#base/secret";
 import { eventText } from "#security/audit/entry";
 import { printAuditFields } from "#security/audit/facts";
@@ -38,9 +38,9 @@ test("addresses come without their credentials", () => {
 
   expect([
     printAuditFields(
-      connectionFacts({ uri, additional_headers: [["x-key", new Secret("secret")]] }),
+      connectionAuditDetails({ uri, additional_headers: [["x-key", new Secret("secret")]] }),
     ).details,
-    printAuditFields(kafkaFacts(properties)).details,
+    printAuditFields(kafkaAuditDetails(properties)).details,
   ]).toEqual([
     { to: "https://shop.example:8443/v2", headers: "x-key" },
     { to: "a:1 b:2", properties: "bootstrap.servers sasl.password" },
@@ -50,7 +50,7 @@ test("addresses come without their credentials", () => {
 test("an entry says that a role is assumed, and not which one", () => {
   const arn = "arn:aws:lambda:us-east-1:123456789012:function:shop:1";
   const detailsOf = (role: string) =>
-    printAuditFields(connectionFacts({ arn, assume_role_arn: role })).details;
+    printAuditFields(connectionAuditDetails({ arn, assume_role_arn: role })).details;
 
   expect(detailsOf("arn:aws:iam::123456789012:role/invoker")).toEqual({
     to: arn,

@@ -2,7 +2,7 @@
  * Maps the aliases of functions to their canonical names. In addition, `list_…` is an alias of
  * `array_…`.
  */
-export const SECOND_NAMES: ReadonlyMap<string, string> = new Map([
+export const FUNCTION_ALIASES: ReadonlyMap<string, string> = new Map([
   ["array_cat", "array_concat"],
   ["array_contains", "array_has"],
   ["array_empty", "empty"],

@@ -19,7 +19,7 @@ import {
 } from "../arrow-type.ts";
 import { commonText, commonType, isNumeric } from "../coercion.ts";
 import { asFloat, asText, convert } from "../conversion.ts";
-import { exact, type Typed } from "../typed.ts";
+import { type TypedExpression, withExactType } from "../typed.ts";
 import { AGGREGATE_FUNCTIONS, WINDOW_FUNCTIONS } from "./aggregate-functions.ts";
 import type { FunctionRow } from "./function-row.ts";
 import { LIST_FUNCTIONS } from "./list-functions.ts";
@@ -73,7 +73,7 @@ export interface FoundFunction {
  */
 export function findFunction(
   name: string,
-  parameters: readonly Typed[],
+  parameters: readonly TypedExpression[],
   hasWindow: boolean,
 ): FoundFunction | undefined {
   const window = hasWindow ? WINDOWS.get(name) : undefined;
@@ -98,17 +98,20 @@ export function findFunction(
   );
 }
 
-function fill(template: string, parameters: readonly Typed[]): string {
+function fill(template: string, parameters: readonly TypedExpression[]): string {
   return template
     .replaceAll("$*", () => parameters.map(({ sql }) => sql).join(", "))
-    .replace(/\$(\d)/g, (_whole, place: string) => parameters[Number(place) - 1]?.sql ?? "");
+    .replace(/\$(\d)/g, (_whole, position: string) => parameters[Number(position) - 1]?.sql ?? "");
 }
 
 /**
  * Converts the arguments to the definition's parameter kinds. Returns undefined if they do not
  * match.
  */
-function accept(definition: Definition, given: readonly Typed[]): readonly Typed[] | undefined {
+function accept(
+  definition: Definition,
+  given: readonly TypedExpression[],
+): readonly TypedExpression[] | undefined {
   const { parameters: kinds, isVariadic } = definition;
   const fits = isVariadic ? given.length >= kinds.length : given.length === kinds.length;
   if (!fits) return undefined;
@@ -119,14 +122,14 @@ function accept(definition: Definition, given: readonly Typed[]): readonly Typed
   return accepted.some((value) => value === undefined) ? undefined : accepted.map(present);
 }
 
-function present(value: Typed | undefined): Typed {
+function present(value: TypedExpression | undefined): TypedExpression {
   if (value === undefined) throw new Error("A parameter was checked to be there");
   return value;
 }
 
 /** Returns the list type that fits all list and item arguments of a call. */
 function commonList(
-  given: readonly Typed[],
+  given: readonly TypedExpression[],
   kindAt: (index: number) => string,
 ): ArrowType | undefined {
   let common: ArrowType | undefined = NULL;
@@ -141,44 +144,46 @@ function commonList(
   return common === undefined ? undefined : listOf(common);
 }
 
-type Acceptance = (value: Typed) => Typed | undefined;
+type Acceptance = (value: TypedExpression) => TypedExpression | undefined;
 
 /** @param type the type to which a null argument is converted */
 const isA =
   (type: ArrowType, ...kinds: readonly string[]): Acceptance =>
   (value) => {
     if (value.type.kind === "null") return convert(value, type);
-    return kinds.includes(value.type.kind) ? exact(value) : undefined;
+    return kinds.includes(value.type.kind) ? withExactType(value) : undefined;
   };
 
 const ACCEPTANCE: Readonly<Record<string, Acceptance>> = {
-  any: exact,
+  any: withExactType,
   text: isA(UTF8, "text", "json"),
-  string: (value) => exact(asText(value)),
+  string: (value) => withExactType(asText(value)),
   boolean: isA(BOOLEAN, "boolean"),
-  bytes: (value) => (value.type.kind === "bytes" ? exact(value) : undefined),
+  bytes: (value) => (value.type.kind === "bytes" ? withExactType(value) : undefined),
   number: isA(FLOAT64, "integer", "float", "decimal"),
-  decimal: (value) => (value.type.kind === "decimal" ? exact(value) : undefined),
-  duration: (value) => (value.type.kind === "duration" ? exact(value) : undefined),
+  decimal: (value) => (value.type.kind === "decimal" ? withExactType(value) : undefined),
+  duration: (value) => (value.type.kind === "duration" ? withExactType(value) : undefined),
   integer: isA(INT64, "integer"),
   unsigned: ({ type, ...value }) =>
-    type.kind === "integer" && type.isSigned === false ? exact({ type, ...value }) : undefined,
-  int: (value) => (isWhole(value.type) ? exact(convert(value, INT64)) : undefined),
+    type.kind === "integer" && type.isSigned === false
+      ? withExactType({ type, ...value })
+      : undefined,
+  int: (value) => (isWhole(value.type) ? withExactType(convert(value, INT64)) : undefined),
   float: (value) =>
     isNumeric(value.type) || value.type.kind === "null" ? asFloat(value) : undefined,
   interval: (value) =>
     ["interval", "duration", "text"].includes(value.type.kind)
-      ? exact(convert(value, INTERVAL))
+      ? withExactType(convert(value, INTERVAL))
       : undefined,
   day: isA(DATE, "date"),
   time: acceptTime,
   date: (value) =>
     ["date", "timestamp", "text", "integer", "null"].includes(value.type.kind)
-      ? exact(convert(value, DATE))
+      ? withExactType(convert(value, DATE))
       : undefined,
   floats: (value) =>
     value.type.kind === "list" && isNumeric(value.type.item ?? NULL)
-      ? exact(convert(value, listOf(FLOAT64)))
+      ? withExactType(convert(value, listOf(FLOAT64)))
       : undefined,
 };
 
@@ -186,23 +191,27 @@ function isWhole({ kind }: ArrowType): boolean {
   return kind === "integer" || kind === "decimal" || kind === "null";
 }
 
-function acceptTime(value: Typed): Typed | undefined {
-  if (value.type.kind === "timestamp") return exact(value);
+function acceptTime(value: TypedExpression): TypedExpression | undefined {
+  if (value.type.kind === "timestamp") return withExactType(value);
   const isTime = ["date", "text", "null"].includes(value.type.kind);
-  return isTime ? exact(convert(value, TIMESTAMP)) : undefined;
+  return isTime ? withExactType(convert(value, TIMESTAMP)) : undefined;
 }
 
-function acceptOne(kind: string, value: Typed, list: ArrowType | undefined): Typed | undefined {
-  if (kind === "list") return exact(convert(value, list ?? NULL));
-  if (kind === "item") return exact(convert(value, list?.item ?? NULL));
+function acceptOne(
+  kind: string,
+  value: TypedExpression,
+  list: ArrowType | undefined,
+): TypedExpression | undefined {
+  if (kind === "list") return withExactType(convert(value, list ?? NULL));
+  if (kind === "item") return withExactType(convert(value, list?.item ?? NULL));
   return ACCEPTANCE[kind]?.(value);
 }
 
 /** @param accepted the converted arguments; lists have their common type */
 function resultOf(
   { result, isVariadic }: Definition,
-  given: readonly Typed[],
-  accepted: readonly Typed[],
+  given: readonly TypedExpression[],
+  accepted: readonly TypedExpression[],
 ): ArrowType {
   const inList = /^List\((text|\$1)\)$/.exec(result)?.[1];
   if (inList !== undefined) {

@@ -21,22 +21,22 @@ import {
 import { alignForComparison, commonText, unify } from "../coercion.ts";
 import { asText, convert } from "../conversion.ts";
 import { JSON_FUNCTIONS } from "../json-path.ts";
-import { exact, exactSql, quoteText, type Typed } from "../typed.ts";
-import { engineFormat } from "./time-format.ts";
+import { exactSql, quoteText, type TypedExpression, withExactType } from "../typed.ts";
+import { engineTimeFormat } from "./time-format.ts";
 
 /**
  * The translated value of a call. It has `print` only if the call is not printed in the usual way.
  */
-export type CallValue = Omit<Typed, "print"> & Partial<Pick<Typed, "print">>;
+export type CallValue = Omit<TypedExpression, "print"> & Partial<Pick<TypedExpression, "print">>;
 
 type SpecialFunction = (
-  parameters: readonly [Typed, ...Typed[]],
+  parameters: readonly [TypedExpression, ...TypedExpression[]],
   name: string,
   nowMs: number,
 ) => CallValue;
 
 /** Returns the text of an argument that must be a string constant. */
-function constantOf(value: Typed | undefined, name: string, what: string): string {
+function constantOf(value: TypedExpression | undefined, name: string, what: string): string {
   if (value?.constant !== undefined) return value.constant;
   throw executionError(`${name} needs a text in quotes as ${what}`);
 }
@@ -76,7 +76,7 @@ const PARTS: Readonly<Record<string, string>> = {
  * Drops the time zone. All times are in UTC, and the engine is 15 times faster without looking up a
  * zone.
  */
-function withoutZone(time: Typed): string {
+function withoutZone(time: TypedExpression): string {
   const sql = exactSql(time);
   return time.type.zone === undefined ? sql : `make_timestamp(epoch_us(${sql}))`;
 }
@@ -109,7 +109,7 @@ const dateTrunc: SpecialFunction = ([unit, value], name) => {
 
 const toChar: SpecialFunction = ([value, format], name) => {
   const time = value.type.kind === "text" ? convert(value, TIMESTAMP) : value;
-  const text = engineFormat(constantOf(format, name, "format"));
+  const text = engineTimeFormat(constantOf(format, name, "format"));
   const sql = `strftime(CAST(${withoutZone(time)} AS TIMESTAMP), ${quoteText(text)})`;
   return { sql, type: UTF8, isExact: true };
 };
@@ -127,13 +127,13 @@ const toTimestamp: SpecialFunction = ([value, format], name) => {
     const options = { countsSeconds: name === "to_timestamp" };
     return { sql: exactSql(convert(value, type, options)), type, isExact: true };
   }
-  const text = quoteText(engineFormat(constantOf(format, name, "format")));
+  const text = quoteText(engineTimeFormat(constantOf(format, name, "format")));
   return { sql: `strptime(${asText(value).sql}, ${text})`, type };
 };
 
 const toDate: SpecialFunction = ([value, format], name) => {
   if (format === undefined) return { sql: exactSql(convert(value, DATE)), type: DATE };
-  const text = quoteText(engineFormat(constantOf(format, name, "format")));
+  const text = quoteText(engineTimeFormat(constantOf(format, name, "format")));
   return { sql: `strptime(${asText(value).sql}, ${text})`, type: DATE };
 };
 
@@ -141,7 +141,7 @@ const toDate: SpecialFunction = ([value, format], name) => {
  * Translates the flags of a regular expression. Only those that have the same letter in the engine
  * are allowed.
  */
-function flagsOf(value: Typed | undefined, name: string): string {
+function flagsOf(value: TypedExpression | undefined, name: string): string {
   if (value === undefined) return "";
   const flags = constantOf(value, name, "flags");
   if (/^[gims]*$/.test(flags)) return `, ${quoteText(flags)}`;
@@ -161,10 +161,11 @@ const regexpMatch: SpecialFunction = ([text, pattern, flags], name) => {
   const options = flagsOf(flags, name);
   const source = constantOf(pattern, name, "pattern");
   const groups = [...source.replace(/\\.|\[[^\]]*\]/g, "").matchAll(/\((?!\?[^P<])/g)].length;
-  const places = groups === 0 ? [0] : Array.from({ length: groups }, (_none, index) => index + 1);
+  const groupNumbers =
+    groups === 0 ? [0] : Array.from({ length: groups }, (_none, index) => index + 1);
   const [textSql, patternSql] = [asText(text).sql, quoteText(source)];
-  const parts = places.map(
-    (place) => `regexp_extract(${textSql}, ${patternSql}, ${place}${options})`,
+  const parts = groupNumbers.map(
+    (groupNumber) => `regexp_extract(${textSql}, ${patternSql}, ${groupNumber}${options})`,
   );
   const matches = `regexp_matches(${textSql}, ${patternSql}${options})`;
   const item = text.type.name === "LargeUtf8" ? UTF8_VIEW : commonText([text.type]);
@@ -175,7 +176,7 @@ const regexpMatch: SpecialFunction = ([text, pattern, flags], name) => {
  * Returns the SQL for the text from position `start` on, or for the whole text if there is no
  * start.
  */
-function tailOf(text: Typed, start: Typed | undefined): string {
+function tailOf(text: TypedExpression, start: TypedExpression | undefined): string {
   const { sql } = asText(text);
   return start === undefined ? sql : `substr(${sql}, ${exactSql(start)})`;
 }
@@ -199,8 +200,11 @@ const regexpInstr: SpecialFunction = ([text, pattern, start, ...others], name) =
   const before = `regexp_extract(${tail}, '(?s)^(.*?)(?:' || ${patternSql} || ')', 1)`;
   const offset = start === undefined ? "1" : exactSql(start);
   const matches = `regexp_matches(${tail}, ${patternSql})`;
-  const place = `length(${before}) + ${offset}`;
-  return { sql: `CASE WHEN ${matches} THEN ${place} WHEN NOT ${matches} THEN 0 END`, type: INT64 };
+  const position = `length(${before}) + ${offset}`;
+  return {
+    sql: `CASE WHEN ${matches} THEN ${position} WHEN NOT ${matches} THEN 0 END`,
+    type: INT64,
+  };
 };
 
 const encode: SpecialFunction = ([value, format], name) => {
@@ -237,16 +241,16 @@ const digest: SpecialFunction = ([value, method], name) => {
 };
 
 const element: SpecialFunction = ([list, index]) => {
-  const place = index === undefined ? "" : exactSql(convert(index, INT64));
+  const position = index === undefined ? "" : exactSql(convert(index, INT64));
   const type = list.type.item;
   if (type === undefined) throw notAList(list.type);
-  return { sql: `list_extract(${list.sql}, ${place})`, type, isExact: true };
+  return { sql: `list_extract(${list.sql}, ${position})`, type, isExact: true };
 };
 
 const slice: SpecialFunction = ([list, ...bounds]) => {
   if (list.type.item === undefined) throw notAList(list.type);
-  const places = bounds.map((bound) => exactSql(convert(bound, INT64)));
-  const sql = `list_slice(${[list.sql, ...places].join(", ")})`;
+  const indexes = bounds.map((bound) => exactSql(convert(bound, INT64)));
+  const sql = `list_slice(${[list.sql, ...indexes].join(", ")})`;
   return { sql, type: list.type, isExact: true };
 };
 
@@ -342,17 +346,17 @@ export const SPECIAL_FUNCTIONS: ReadonlyMap<string, SpecialFunction> = new Map<
   ]),
 ]);
 
-function unnest(list: Typed): CallValue {
+function unnest(list: TypedExpression): CallValue {
   if (list.type.item === undefined) throw notAList(list.type);
-  const print: Typed["print"] = (style) => `UNNEST(${list.print(style)})`;
-  return { sql: `unnest(${exact(list).sql})`, type: list.type.item, print };
+  const print: TypedExpression["print"] = (style) => `UNNEST(${list.print(style)})`;
+  return { sql: `unnest(${withExactType(list).sql})`, type: list.type.item, print };
 }
 
 /**
  * Translates `now()` and the other functions that return the current time. Returns undefined for
  * any other name.
  */
-export function momentOf(name: string, nowMs: number): CallValue | undefined {
+export function translateCurrentTime(name: string, nowMs: number): CallValue | undefined {
   const time = new Date(nowMs).toISOString().slice(0, -1);
   const [day = "", hour = ""] = time.split("T");
   switch (name) {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { Page, PageRequest } from "#api/admin/bulk/invocation-finder";
+import type { InvocationIdPage, PageRequest } from "#api/admin/bulk/invocation-finder";
 import { OperationRun } from "#api/admin/bulk/operation-run";
 import { OperationService } from "#api/admin/bulk/operation-service";
 import type { OperationOutcome } from "#api/admin/invocation-operation";
@@ -54,7 +54,7 @@ class Trial {
     });
   }
 
-  #page(count: number, { after = "0", limit }: PageRequest): Promise<Page> {
+  #page(count: number, { after = "0", limit }: PageRequest): Promise<InvocationIdPage> {
     if (this.pagesToFail-- > 0) return Promise.reject(new Error("no leader"));
     const first = Number(after);
     const end = Math.min(count, first + limit);

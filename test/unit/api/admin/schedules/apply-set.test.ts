@@ -1,6 +1,6 @@
 // Schedules that a file declares: what is written, and what is said when not all could be.
 import { expect, test } from "vitest";
-import { carryOut, planSet } from "#api/admin/schedules/apply-set";
+import { applyScheduleSetPlan, planScheduleSet } from "#api/admin/schedules/apply-set";
 import { readJsonText } from "#base/json-text";
 import { ServerError } from "#core/errors/index";
 import type { ScheduleDefinition, ScheduleStatus } from "#core/model/index";
@@ -52,8 +52,8 @@ class Cluster {
     yield found.map((definition) => ({ definition }) as ScheduleStatus);
   }.bind(this);
 
-  plan(given: Partial<Parameters<typeof planSet>[1]> = {}) {
-    return planSet(this, { set: "jobs", bodies, isReplacing: false, ...given }, CONTEXT);
+  plan(given: Partial<Parameters<typeof planScheduleSet>[1]> = {}) {
+    return planScheduleSet(this, { set: "jobs", bodies, isReplacing: false, ...given }, CONTEXT);
   }
 }
 
@@ -63,7 +63,9 @@ test("a refusal says how far it came, and the next time makes the rest", async (
   const full = new ServerError("STORAGE_FULL", "The disk is full");
   const cluster = new Cluster((number) => (number === 200 ? full : undefined));
   const plan = await cluster.plan();
-  const refusal = await carryOut(plan, cluster, { signal }).catch((error: Error) => error);
+  const refusal = await applyScheduleSetPlan(plan, cluster, { signal }).catch(
+    (error: Error) => error,
+  );
   const made = cluster.stored.size;
   expect(made).toBeLessThan(COUNT);
   const soFar = `${made} of ${COUNT} changes are made. Repeat it to make the others`;
@@ -71,13 +73,13 @@ test("a refusal says how far it came, and the next time makes the rest", async (
 
   const rest = await cluster.plan();
   expect(rest.writes.size).toBe(COUNT - made);
-  await carryOut(rest, cluster, { signal });
+  await applyScheduleSetPlan(rest, cluster, { signal });
   expect((await cluster.plan()).writes.size).toBe(0);
 });
 
 test("declaring a schedule reads those of its set, and none of the others", async () => {
   const cluster = new Cluster();
-  await carryOut(await cluster.plan(), cluster, { signal });
+  await applyScheduleSetPlan(await cluster.plan(), cluster, { signal });
   cluster.readCount = 0;
   const declared = { set: "other", bodies: [{ name: "new", call: "Jobs/run", cron: "0 9 * * *" }] };
 
@@ -102,7 +104,7 @@ test("what a partition has no room for is tried again", async () => {
     details: { partitionId: 1 },
   });
   const cluster = new Cluster((number) => (number % 2 === 0 ? busy : undefined));
-  await carryOut(await cluster.plan(), cluster, { signal });
+  await applyScheduleSetPlan(await cluster.plan(), cluster, { signal });
   expect(cluster.stored.size).toBe(COUNT);
 });
 
@@ -112,14 +114,14 @@ test("nothing more is written once the client has left", async () => {
     if (number === 200) client.abort();
     return undefined;
   });
-  const applied = carryOut(await cluster.plan(), cluster, { signal: client.signal });
+  const applied = applyScheduleSetPlan(await cluster.plan(), cluster, { signal: client.signal });
   await expect(applied).rejects.toMatchObject({ code: "REQUEST_ABORTED" });
   expect(cluster.requestCount).toBeLessThan(COUNT);
 });
 
 test("two files whose sets or schedules have the same name do not undo each other", async () => {
   const cluster = new Cluster();
-  await carryOut(await cluster.plan(), cluster, { signal });
+  await applyScheduleSetPlan(await cluster.plan(), cluster, { signal });
   const others = [{ name: "other", call: "Jobs/run", cron: "0 9 * * *" }];
   await expect(cluster.plan({ bodies: others })).rejects.toThrow("The set 'jobs' has 'job-0'");
   await expect(cluster.plan({ bodies: [] })).rejects.toThrow("none of them is declared");
@@ -135,7 +137,7 @@ test("an input changes with its digits, and not with its spaces", async () => {
   const planWith = (json: string) =>
     cluster.plan({ bodies: [{ ...body, json: readJsonText(json) }] });
   const plan = await planWith('{"id":3544790567247868102}');
-  await carryOut(plan, cluster, { signal });
+  await applyScheduleSetPlan(plan, cluster, { signal });
 
   expect((await planWith('{ "id": 3544790567247868102 }')).changes).toMatchObject([
     { change: "unchanged" },

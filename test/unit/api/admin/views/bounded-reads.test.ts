@@ -2,9 +2,9 @@
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { AdminServices } from "#api/admin/admin-services";
-import { addAbout } from "#api/admin/views/add-about";
-import { ask, createInspectors } from "#api/admin/views/inspectors";
-import { sampleOf } from "#api/admin/views/usual-steps";
+import { addPayloadSummaries } from "#api/admin/views/add-about";
+import { createInspectors, queryPartition } from "#api/admin/views/inspectors";
+import { sampleHandlerRuns } from "#api/admin/views/usual-steps";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { InvocationList } from "#core/api-types/lists";
 import type { InvocationView } from "#core/api-types/views";
@@ -64,11 +64,15 @@ test("lists and samples do without a leader that does not know the question", as
   const { ids, list, services } = await listOf([0, 1], 4);
   const known = [ids[0], ids[2]];
 
-  const { invocations } = await addAbout(list, [], services);
+  const { invocations } = await addPayloadSummaries(list, [], services);
   expect(invocations.filter(({ input }) => input === "aa").map(({ id }) => id)).toEqual(known);
-  expect((await sampleOf(HANDLER, services)).map(({ id }) => id)).toEqual(known);
+  expect((await sampleHandlerRuns(HANDLER, services)).map(({ id }) => id)).toEqual(known);
   await expect(
-    ask(services.inspection, "console.timers", { partitionId: 1, fromMs: 0, minutes: 1 }),
+    queryPartition(services.inspection, "console.timers", {
+      partitionId: 1,
+      fromMs: 0,
+      minutes: 1,
+    }),
   ).rejects.toThrow("an earlier version");
   expect(cluster.waiting).not.toContain(1);
 });
@@ -76,7 +80,11 @@ test("lists and samples do without a leader that does not know the question", as
 test("whole payloads are soon refused there, since lists of commands wait for them", async () => {
   const inspect = vi.spyOn(cluster.node(1).host, "inspect").mockResolvedValue(undefined);
 
-  await ask(cluster.node(1).host, "console.payloads", { partitionId: 1, ids: [], bytesMax: 1 });
+  await queryPartition(cluster.node(1).host, "console.payloads", {
+    partitionId: 1,
+    ids: [],
+    bytesMax: 1,
+  });
 
   expect(inspect.mock.calls).toMatchObject([[{ leaderTimeoutMs: 2_000 }]]);
 });
@@ -84,8 +92,8 @@ test("whole payloads are soon refused there, since lists of commands wait for th
 test("of large payloads, a sample has few, and a list reads those at its top first", async () => {
   const { list, services } = await listOf([0, 2], 60, MIB);
 
-  expect(await sampleOf(HANDLER, services)).toHaveLength(16);
-  const { invocations } = await addAbout(list, [], services);
+  expect(await sampleHandlerRuns(HANDLER, services)).toHaveLength(16);
+  const { invocations } = await addPayloadSummaries(list, [], services);
   const read = invocations.filter(({ input }) => input !== undefined);
   expect(read.length).toBeLessThanOrEqual(32);
   expect(read.slice(0, 8)).toEqual(invocations.slice(0, 8));
@@ -97,7 +105,10 @@ test("a long queue is counted exactly, and only its front is taken into memory",
   await Promise.all(ids.map((id) => send(id, { ...object, handler: "hold" })));
   const items = vi.spyOn(QueueTable.prototype, "items");
   const view = async (id = idIn(0, "none")) => {
-    const answer = await ask(cluster.node(1).host, "console.invocation", { partitionId: 0, id });
+    const answer = await queryPartition(cluster.node(1).host, "console.invocation", {
+      partitionId: 0,
+      id,
+    });
     return decodeJson<InvocationView>(answer ?? new Uint8Array());
   };
 

@@ -1,6 +1,6 @@
 // Pages ask every few seconds what an invocation waits for, whose journal may be long.
 import { expect, test } from "vitest";
-import { findWaits, type Inspected } from "#api/admin/views/find-waits";
+import { findWaits, type InspectedInvocation } from "#api/admin/views/find-waits";
 import { COMMAND_TYPES, type InvocationId, type JournalEntry } from "#core/model/index";
 
 const ID = "inv_1" as InvocationId;
@@ -26,7 +26,12 @@ test("what an invocation waits for is told without reading its journal again", (
     invocations: { get: () => status },
     journals: { view: () => ({ entries, notifications: new Map() }) },
   };
-  const inspected = { id: ID, status, state, attemptOf: () => undefined } as unknown as Inspected;
+  const inspected = {
+    id: ID,
+    status,
+    state,
+    attemptOf: () => undefined,
+  } as unknown as InspectedInvocation;
   const look = () => {
     reads = 0;
     findWaits(inspected);
@@ -53,7 +58,12 @@ test.each([
       invocations: { get: () => status },
       journals: { view: () => ({ entries: [], notifications: new Map() }) },
     };
-    const inspected = { id: ID, status, state, attemptOf: () => undefined } as unknown as Inspected;
+    const inspected = {
+      id: ID,
+      status,
+      state,
+      attemptOf: () => undefined,
+    } as unknown as InspectedInvocation;
 
     expect(findWaits(inspected)).toMatchObject({ needs, waitingFor: [{}, {}] });
   },

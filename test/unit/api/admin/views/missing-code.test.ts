@@ -1,8 +1,8 @@
 // Whoever looks at a run whose deployment was removed is told so, and how it can go on.
 import { beforeEach, describe, expect, test } from "vitest";
 import { describeInvocation } from "#api/admin/views/describe-invocation";
-import { textOf } from "#api/admin/views/describe-lines";
-import { findMissingCode, type RunsOn } from "#api/admin/views/missing-code";
+import { sentenceText } from "#api/admin/views/describe-lines";
+import { findMissingCode, type InvocationRouting } from "#api/admin/views/missing-code";
 import type { DeploymentId } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { SchemaRegistry } from "#runtime/schema/index";
@@ -56,7 +56,7 @@ async function register(
 const target = { service: "Shop", handler: "buy" };
 
 /** What is said of a run that sleeps, or waits for its time if it has not begun. */
-function say(pin: RunsOn["pin"], isRunning = false): string {
+function say(pin: InvocationRouting["pin"], isRunning = false): string {
   const missing = findMissingCode(registry.view(), { target, pin });
   const at = "2026-12-22T08:30:00.000Z";
   const invocation = {
@@ -73,7 +73,7 @@ function say(pin: RunsOn["pin"], isRunning = false): string {
     step_count: 2,
     missing_code: missing && { ...missing, is_running: isRunning },
   } as const;
-  return textOf(describeInvocation(invocation, { nowMs: Date.parse(at) }));
+  return sentenceText(describeInvocation(invocation, { nowMs: Date.parse(at) }));
 }
 
 describe("a run whose deployment", () => {

@@ -2,8 +2,8 @@
 // every leader stops after so many objects.
 import { expect, test } from "vitest";
 import { objectRoutes } from "#api/admin/routes/view-objects";
-import type { LiveQuestion } from "#api/admin/views/live-answers";
-import { listWithin, type ObjectsQuestion } from "#api/admin/views/object-list";
+import type { LiveQuery } from "#api/admin/views/live-answers";
+import { listObjectsWithinLimits, type ObjectsQuery } from "#api/admin/views/object-list";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ObjectList } from "#core/api-types/views";
 import { instanceOf } from "#core/model/index";
@@ -14,7 +14,7 @@ const nameOf = (key: string) => instanceOf({ service: "Orders", key, scope: unde
 
 const leader = {
   async inspect({ request }) {
-    const { after, limit } = request as ObjectsQuestion;
+    const { after, limit } = request as ObjectsQuery;
     const rest = KEYS.filter((key) => nameOf(key) > (after ?? ""));
     const next = rest.length > limit ? nameOf(rest[limit - 1] ?? "") : null;
     return encodeJson({ objects: rest.slice(0, limit).map((key) => ({ key, scope: null })), next });
@@ -25,7 +25,7 @@ async function readPage(limit: number, after: string | undefined): Promise<Objec
   const { signal } = new AbortController();
   const inspection: Partial<PartitionInspection> = {
     allPartitionIds: [0],
-    inspect: (asked) => listWithin(leader, asked, { keys: ["*-own"] }),
+    inspect: (asked) => listObjectsWithinLimits(leader, asked, { keys: ["*-own"] }),
   };
   const services = {
     inspection,
@@ -33,7 +33,7 @@ async function readPage(limit: number, after: string | undefined): Promise<Objec
     clock: { monotonicMs: () => 0, nowMs: () => 0 },
     queryTimeoutMs: 1,
     live: {
-      answer: async ({ answer }: LiveQuestion) => ({
+      answer: async ({ answer }: LiveQuery) => ({
         bytes: encodeJson(await answer(false, signal)),
       }),
     },

@@ -3,7 +3,7 @@ import type { AdminServices } from "#api/admin/admin-services";
 import { countTimers } from "#api/admin/views/coming-timers";
 import { OutlookService } from "#api/admin/views/outlook-service";
 import { withAudit } from "#api/admin/views/recent-changes";
-import { countCalls, findFailing } from "#api/admin/views/schedule-outlook";
+import { countScheduledCalls, findFailingSchedules } from "#api/admin/views/schedule-outlook";
 import type { AuditRow } from "#core/api-types/audit";
 import type { RecentChange } from "#core/api-types/overview";
 import type { ScheduleStatus } from "#core/model/index";
@@ -53,7 +53,7 @@ test.each([
   ["paused", scheduleOf({ pause: { reason: "operator" } }), [0, 0, 0]],
   ["nearly finished", scheduleOf({ dueCallCount: 8 }, { callsMax: 10 }), [1, 1, 0]],
 ])("the calls of a schedule that is %s", (_, schedule, counts) => {
-  expect(countCalls([schedule], SPAN)).toEqual({ counts, isWhole: true });
+  expect(countScheduledCalls([schedule], SPAN)).toEqual({ counts, isWhole: true });
 });
 
 test("a schedule fails although it has not stopped, but not once an operator pauses it", () => {
@@ -65,7 +65,7 @@ test("a schedule fails although it has not stopped, but not once an operator pau
   ];
   const failing = { failuresInRow: 2, results };
 
-  const found = findFailing([
+  const found = findFailingSchedules([
     scheduleOf(),
     scheduleOf(failing),
     scheduleOf({ ...failing, pause: { reason: "operator" } }),

@@ -1,6 +1,6 @@
 // Where journals are missing or too large to read, the history says less, and nothing wrong.
 import { expect, test } from "vitest";
-import type { Moment } from "#api/admin/views/invocation-view";
+import type { InspectorContext } from "#api/admin/views/invocation-view";
 import { viewStateHistory } from "#api/admin/views/state-history";
 import { readWholePayloads } from "#api/admin/views/whole-payloads";
 import { type AttemptEvent, COMMAND_TYPES, type InvocationId } from "#core/model/index";
@@ -33,7 +33,9 @@ async function afterRuns(...runs: readonly (readonly AttemptEvent[])[]) {
   const inspected = partition as unknown as InspectedPartition;
   const history = async () => {
     const question = { id: own, others: ids, hasAllLater: true, previewBytes: 4 };
-    const found = await viewStateHistory(inspected, question, { nowMs: partition.nowMs } as Moment);
+    const found = await viewStateHistory(inspected, question, {
+      nowMs: partition.nowMs,
+    } as InspectorContext);
     const before = found?.before.map(({ name, source, value }) => [name, source, value?.text]);
     return { ...found, before };
   };

@@ -1,18 +1,18 @@
 // What a value was before an invocation, and how that is known.
 import { expect, test } from "vitest";
-import { type Sighting, type Sightings, valuesBefore } from "#api/admin/views/state-history";
+import { type StateAccess, type StateAccesses, valuesBefore } from "#api/admin/views/state-history";
 import { bytes } from "#fixtures/partition-commands";
 
-const seen = (invocation: string, isWrite: boolean, text?: string): Sighting => {
+const seen = (invocation: string, isWrite: boolean, text?: string): StateAccess => {
   const value = text === undefined ? text : bytes(text);
   return { invocation, isWrite, value, name: "size", index: 1, atMs: 0 };
 };
 const read = (by: string, text?: string) => seen(by, false, text);
 const wrote = (by: string, text?: string) => seen(by, true, text);
-const cleared = (by: string): Sighting => ({ ...wrote(by), name: undefined });
+const cleared = (by: string): StateAccess => ({ ...wrote(by), name: undefined });
 const NOW = new Map([["size", bytes("now")]]);
 
-test.each<[string, Partial<Sightings>, string]>([
+test.each<[string, Partial<StateAccesses>, string]>([
   [
     "its own read counts most",
     { earlier: [wrote("a", "1")], during: [read("own", "2")] },

@@ -1,7 +1,7 @@
 // Where the time of an invocation goes, and what is said of it.
 import { describe, expect, test } from "vitest";
 import { describeTiming } from "#api/admin/views/describe-timing";
-import { stepsInTurns } from "#api/admin/views/in-turns";
+import { readStepsInChunks } from "#api/admin/views/in-turns";
 import { type TimeSpent, timeSpentBy } from "#api/admin/views/time-spent";
 import { usualStepsIn } from "#api/admin/views/usual-steps";
 import { criticalPath, type Step, stepNamePatternOf, stepsIn } from "#core/journal/index";
@@ -142,7 +142,7 @@ describe("a long journal", () => {
     // It clears all state.
     const entry = () => ({ type: 0x0405, body: new Uint8Array(), appendedAtMs: 1 });
     const entries = Array.from({ length: COUNT }, entry);
-    const reader = stepsInTurns(id, entries);
+    const reader = readStepsInChunks(id, entries);
 
     expect(await turnsOf(reader)).toBeGreaterThan(10);
     expect(stepsIn(id, [...entries])).toBe(await reader);

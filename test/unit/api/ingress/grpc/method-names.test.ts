@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { findMethod, findNamed } from "#api/ingress/grpc/method-names";
+import { findMethod, findNamedHandler } from "#api/ingress/grpc/method-names";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import type { ResolvedHandler } from "#runtime/schema/index";
 import { FakeSchema } from "../support.ts";
@@ -27,9 +27,9 @@ test("a name that stands for two services calls neither", () => {
 test("calls by name reach services that gRPC cannot tell apart", () => {
   const cache = cacheWith(["my-x", "h-1"], ["my_x", "h_1"]);
   const serviceOf = (service: string, handler: string): string =>
-    findNamed(cache, service, handler).resolved.service;
+    findNamedHandler(cache, service, handler).resolved.service;
 
   expect([serviceOf("my-x", "h-1"), serviceOf("my_x", "h_1")]).toEqual(["my-x", "my_x"]);
   expect(serviceOf("my-x", "h_1")).toBe("my-x");
-  expect(() => findNamed(cache, "", "h")).toThrow("name the service");
+  expect(() => findNamedHandler(cache, "", "h")).toThrow("name the service");
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { type LastLines, parseRequestHead } from "#api/ingress/http1/request-head";
+import { type HeaderLinesCache, parseRequestHead } from "#api/ingress/http1/request-head";
 
-function parse(head: string, last: LastLines = { lines: undefined }) {
+function parse(head: string, last: HeaderLinesCache = { lines: undefined }) {
   return parseRequestHead(Buffer.from(head), 0, head.length, last);
 }
 
