@@ -116,8 +116,8 @@ function flagsOf({ usesRandomPorts, usesUnixSockets, isRetained }: LoneNode) {
 async function develop(request: DevRequest): Promise<void> {
   const { develop: run } = await import("#cli/dev/develop");
   const { serve } = await import("./serve.ts");
-  const { configFile, lone } = request;
-  const flags = lone === undefined ? {} : flagsOf(lone);
+  const { configFile, lone: temporaryNode } = request;
+  const flags = temporaryNode === undefined ? {} : flagsOf(temporaryNode);
   const node = { ...PLAIN_START, configFile, flags };
   // SIGHUP means that the user has closed the terminal, so stop the node.
   process.once("SIGHUP", () => process.kill(process.pid, "SIGTERM"));

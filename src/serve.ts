@@ -9,13 +9,13 @@ import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import type { ServerRequest } from "#cli/program";
-import type { Placed } from "#node/former-place";
+import type { LocatedConfiguration } from "#node/former-place";
 import type { RunningNode } from "#node/index";
-import { refuseOpenPorts, stanceOf } from "#node/ports/open-ports";
+import { protectionOptionsOf, refuseOpenPorts } from "#node/ports/open-ports";
 import { countAutoThreads, readMachineSize } from "#node/supervisor/auto-threads";
 import { runMachine, runsSeveralNodes } from "#node/supervisor/machine";
 import { configureWorker } from "#node/supervisor/worker";
-import { type AskCluster, MachineLink } from "#node/supervisor/worker-process";
+import { type CallCluster, MachineLink } from "#node/supervisor/worker-process";
 import type { ConfigurationSources, StetConfiguration } from "#platform/config/index";
 import {
   ConfigurationError,
@@ -43,7 +43,7 @@ const START_STOP_MS = 1_000;
  * The timeout of a request to this node's cluster services. It is long because removing a node
  * waits until that node has no vote.
  */
-const QUESTION_MS_MAX = 30_000;
+const CLUSTER_REQUEST_TIMEOUT_MS = 30_000;
 
 /** After this uptime, a node has compiled the code that the next start needs. */
 const COMPILED_AFTER_MS = 5_000;
@@ -51,7 +51,7 @@ const COMPILED_AFTER_MS = 5_000;
 type ExitCode = 0 | 1;
 
 /** A program that embeds the node in its own process, such as `stet dev`. */
-export interface Companion {
+export interface EmbeddingHost {
   /** Settings by key, which the file, the environment and flags override. */
   readonly defaults: Readonly<Record<string, unknown>>;
   /** Returns true for the keys that are ignored in the configuration file and the environment. */
@@ -71,7 +71,7 @@ export interface Companion {
  * This function reads the configuration and the environment for the whole process. Lower layers
  * read neither.
  */
-export async function serve(request: ServerRequest, companion?: Companion): Promise<ExitCode> {
+export async function serve(request: ServerRequest, companion?: EmbeddingHost): Promise<ExitCode> {
   const loaded = await load(request, companion);
   if (loaded === undefined) return 1;
   const { machinePart } = request;
@@ -127,7 +127,7 @@ export async function serve(request: ServerRequest, companion?: Companion): Prom
       mayAskInstance: true,
       version: VERSION,
       certificates,
-      ...stanceOf(configuration, request.production),
+      ...protectionOptionsOf(configuration, request.production),
       lostNodes: (machinePart?.index ?? 1) === 1 ? request.lostNodes : [],
       signal: stopping.signal,
       environment: process.env,
@@ -213,17 +213,17 @@ async function openCertificates(
 }
 
 /** Sends a request to the node itself, as a command would. */
-function askClusterOf({ cluster }: RunningNode): AskCluster {
+function askClusterOf({ cluster }: RunningNode): CallCluster {
   const { nodeId } = cluster.membership.self;
   return async (service, request) => {
-    const options = { timeoutMs: QUESTION_MS_MAX };
+    const options = { timeoutMs: CLUSTER_REQUEST_TIMEOUT_MS };
     const reply = await cluster.calls.call({ nodeId, service }, encodeJson(request), options);
     return decodeJson(reply);
   };
 }
 
 /** Creates the process's logger, metrics and condition registry. */
-function openTelemetry({ node, telemetry }: StetConfiguration, companion?: Companion) {
+function openTelemetry({ node, telemetry }: StetConfiguration, companion?: EmbeddingHost) {
   const { clusterName, nodeName, machine } = node;
   const metrics = createMetrics({ clusterName, nodeName, version: VERSION });
   // Start at zero: a query for an increase would miss the first line of a new series.
@@ -271,7 +271,10 @@ function printToStderr(text: string): void {
 }
 
 /** Loads the configuration. If it is invalid, prints the problems and returns `undefined`. */
-async function load(request: ServerRequest, companion?: Companion): Promise<Placed | undefined> {
+async function load(
+  request: ServerRequest,
+  companion?: EmbeddingHost,
+): Promise<LocatedConfiguration | undefined> {
   const sources: ConfigurationSources = {
     defaults: companion?.defaults ?? {},
     omits: companion?.omits,
@@ -298,7 +301,7 @@ async function load(request: ServerRequest, companion?: Companion): Promise<Plac
 }
 
 /** Resolves at the first SIGTERM or SIGINT. A second signal ends the process. */
-function stopSignal(logger: Logger, companion?: Companion): Promise<void> {
+function stopSignal(logger: Logger, companion?: EmbeddingHost): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   void companion?.stopped?.then(resolve);
   let signals = 0;

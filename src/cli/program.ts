@@ -1,5 +1,5 @@
 import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
-import type { WorkerPlace } from "#node/supervisor/worker";
+import type { WorkerAssignment } from "#node/supervisor/worker";
 import { createAdminCommands } from "./admin/admin-commands.ts";
 import { shieldNegated } from "./admin/invocations/negated-words.ts";
 import { type OperatorEnvironment, Program } from "./command.ts";
@@ -28,7 +28,7 @@ export interface ServerRequest {
   /**
    * Identifies which of a machine's several nodes this process runs. The parent process passes it.
    */
-  readonly machinePart: WorkerPlace | undefined;
+  readonly machinePart: WorkerAssignment | undefined;
   /** Configuration keys that were set by flags, with their unparsed values. */
   readonly flags: Readonly<Record<string, string | boolean | readonly string[]>>;
 }
@@ -182,7 +182,7 @@ function toRequest(given: Readonly<Record<string, unknown>>): ServerRequest {
     dumpConfiguration: given["dumpConfig"] === true,
     production: given["production"] === true,
     lostNodes: (given["unsafeRecoverMetadata"] as readonly number[] | undefined) ?? [],
-    machinePart: given["machinePart"] as WorkerPlace | undefined,
+    machinePart: given["machinePart"] as WorkerAssignment | undefined,
     flags,
   };
 }

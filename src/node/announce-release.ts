@@ -13,7 +13,7 @@ import type { NodeAudit } from "./features/audit.ts";
 import type { NodeEventFeature } from "./features/events.ts";
 
 /** The pseudo node id that is the source of audit entries for releases. No real node has it. */
-const KEEPER_NODE = 2 ** 31 - 1;
+const RELEASE_SOURCE_NODE = 2 ** 31 - 1;
 
 /** The audit operation for each state, named after the admin route that makes the same change. */
 const OPERATIONS = {
@@ -45,7 +45,7 @@ async function record(
   { state, percent, reason, figures, atMs }: ReleaseChange,
   run: string,
 ): Promise<void> {
-  const facts = printAuditFields({
+  const details = printAuditFields({
     target: [deploymentId],
     percent,
     reason,
@@ -53,9 +53,9 @@ async function record(
     new: figures && printSide(figures.new),
     old: figures && printSide(figures.old),
   });
-  const text = decisionText(`${OPERATIONS[state]}`, facts, atMs, cluster.membership.self.nodeId);
+  const text = decisionText(`${OPERATIONS[state]}`, details, atMs, cluster.membership.self.nodeId);
   await audit.routeServices.auditStore.append({
-    source: { nodeId: KEEPER_NODE, run, batch: 1 },
+    source: { nodeId: RELEASE_SOURCE_NODE, run, batch: 1 },
     begun: [],
     entries: [{ begunId: undefined, text }],
     keepFromMs: Math.max(0, Math.floor(world.clock.nowMs() - configuration.audit.retentionMs)),
@@ -78,11 +78,11 @@ async function sendEvents(
   const { deploymentId, address, services, oldDeploymentIds } = release;
   const { at: timestamp, state, percent, ...grounds } = describeChange(change);
   const isPromoted = state === "promoted";
-  const book = await events.readBook();
-  for (const rule of book?.rules ?? []) {
+  const eventRules = await events.readEventRules();
+  for (const rule of eventRules?.rules ?? []) {
     const isMeant = rule.service === undefined || services.includes(rule.service);
     if (!isMeant || !(isPromoted ? rule.onPromoted : rule.onRolledBack)) continue;
-    const destination = book?.destinations.find((each) => each.name === rule.destination);
+    const destination = eventRules?.destinations.find((each) => each.name === rule.destination);
     const { retentionMs } = assertPresent(destination, "a rule has its destination");
     const target = eventTargetOf(rule.destination, deploymentId);
     const idempotencyKey = `${name}/${rule.name}`;

@@ -15,10 +15,10 @@ import {
   type StetConfiguration,
 } from "#platform/config/index";
 
-type Place = StetConfiguration["node"];
+type DataLocation = StetConfiguration["node"];
 
 /** The configuration with which a node opens its data. */
-export interface Placed extends LoadedConfiguration {
+export interface LocatedConfiguration extends LoadedConfiguration {
   /**
    * Describes how the settings in use differ from the user's, if the node stays in a former
    * location.
@@ -39,12 +39,12 @@ const FIRST_WITH_PRESETS = 5;
  *   meant
  * @throws ConfigurationError if `loadConfiguration` does
  */
-export function loadWithFormerPlace(sources: ConfigurationSources): Placed {
+export function loadWithFormerLocation(sources: ConfigurationSources): LocatedConfiguration {
   const loaded = loadConfiguration(sources);
   const wanted = loaded.configuration.node;
-  const place = findFormerPlace(wanted, candidatesOf(sources));
-  if (place === undefined) return loaded;
-  const [settings, given] = [settingsOf(place), settingsOf(wanted)];
+  const location = findFormerLocation(wanted, candidatesOf(sources));
+  if (location === undefined) return loaded;
+  const [settings, given] = [settingsOf(location), settingsOf(wanted)];
   const differences = Object.entries(settings)
     .filter(([key, value]) => given[key] !== value)
     .map(([key, value]) => `${key} is "${value}", not "${given[key]}"`);
@@ -53,7 +53,7 @@ export function loadWithFormerPlace(sources: ConfigurationSources): Placed {
 }
 
 /** Returns the locations in which earlier packages may have stored the node's data. */
-function candidatesOf(sources: ConfigurationSources): readonly Place[] {
+function candidatesOf(sources: ConfigurationSources): readonly DataLocation[] {
   return formerPresetPrecedencesOf(sources.environment).flatMap((formerRank) => {
     try {
       return [loadConfiguration({ ...sources, formerRank }).configuration.node];
@@ -65,40 +65,43 @@ function candidatesOf(sources: ConfigurationSources): readonly Place[] {
   });
 }
 
-function findFormerPlace(wanted: Place, candidates: readonly Place[]): Place | undefined {
+function findFormerLocation(
+  wanted: DataLocation,
+  candidates: readonly DataLocation[],
+): DataLocation | undefined {
   const present = dataAt(wanted);
   if (present?.isRecent === true) return undefined;
-  for (const place of candidates) {
-    const former = dataAt(place);
+  for (const location of candidates) {
+    const former = dataAt(location);
     if (former === undefined || former.isRecent) continue;
-    if (present === undefined) return place;
-    if (present.directoryId !== former.directoryId) throw ambiguous(place, wanted);
+    if (present === undefined) return location;
+    if (present.directoryId !== former.directoryId) throw ambiguous(location, wanted);
     // The operator has copied the data. Use the copy, unless the node has run in the former
     // location since.
-    return present.generation >= former.generation ? undefined : place;
+    return present.generation >= former.generation ? undefined : location;
   }
   return undefined;
 }
 
-function dataAt(place: Place) {
-  const owner = readDirectoryOwner(folderOf(place));
-  if (owner?.clusterName !== place.clusterName) return undefined;
+function dataAt(location: DataLocation) {
+  const owner = readDirectoryOwner(folderOf(location));
+  if (owner?.clusterName !== location.clusterName) return undefined;
   return { ...owner, isRecent: (owner.createdWithFormat ?? 0) >= FIRST_WITH_PRESETS };
 }
 
-function folderOf({ baseFolder, folderName }: Place): string {
+function folderOf({ baseFolder, folderName }: DataLocation): string {
   return join(baseFolder, folderName);
 }
 
-function settingsOf({ baseFolder, nodeName, clusterName }: Place): Record<string, string> {
+function settingsOf({ baseFolder, nodeName, clusterName }: DataLocation): Record<string, string> {
   return { "base-dir": baseFolder, "node-name": nodeName, "cluster-name": clusterName };
 }
 
-function ambiguous(place: Place, wanted: Place): ClusterError {
+function ambiguous(location: DataLocation, wanted: DataLocation): ClusterError {
   const directory = folderOf(wanted);
   const text =
     `There is data of two nodes: in "${directory}", where the settings point, and in ` +
-    `"${folderOf(place)}", where an earlier version of this package kept it in spite of them. ` +
+    `"${folderOf(location)}", where an earlier version of this package kept it in spite of them. ` +
     "Move the folder that you do not want away";
   return new ClusterError("DATA_DIRECTORY_MISMATCH", text, { details: { directory } });
 }

@@ -27,7 +27,7 @@ import { openEvents } from "./features/events.ts";
 import { openImport } from "./features/import.ts";
 import { openKafka } from "./features/kafka.ts";
 import { openKeys } from "./features/keys.ts";
-import { openLimits } from "./features/limits.ts";
+import { openLimitUsage } from "./features/limits.ts";
 import { openLinks } from "./features/links.ts";
 import { openObjects } from "./features/objects.ts";
 import { openRegistry } from "./features/registry.ts";
@@ -111,7 +111,7 @@ async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void
     .open({ encryption: openKeys })
     .open({ authority: openCertificates })
     .open({ pause: openPause, imports: openImport })
-    .open({ rules: openRules, limits: openLimits, streams: openStreams, objects: openObjects })
+    .open({ rules: openRules, limits: openLimitUsage, streams: openStreams, objects: openObjects })
     .open({ kafka: openKafka, contracts: openContracts, access: openAccess, links: openLinks })
     .open({ subscriptions: openSubscriptions })
     .open({ restoreReport: openRestoreReport })
@@ -276,12 +276,12 @@ class StetNode {
     this.#cluster = cluster;
     const { invoker } = this.#deployments;
     const dataDirectory = configuration.node.baseFolder;
-    const scheduleTroubles = () => this.#partitions.host?.scheduleProblems() ?? [];
+    const scheduleProblems = () => this.#partitions.host?.scheduleProblems() ?? [];
     const queryBytes = () => this.#introspection?.residentBytes() ?? 0;
     const watched = {
       cluster,
       invoker,
-      scheduleProblems: scheduleTroubles,
+      scheduleProblems,
       dataDirectory,
       queryBytes,
       world,

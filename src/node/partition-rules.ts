@@ -24,24 +24,30 @@ import {
 import { findIneffectiveMetadata } from "#runtime/schema/metadata-warnings";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 
-interface Present {
+interface RuleContext {
   /** The format that the cluster has enabled. */
   readonly format: number;
   readonly nowMs: number;
 }
 
-export function partitionRules(book: RuleDocument, present: Present): readonly PartitionRule[] {
-  const limits = book.rules.map((rule) => limitOf(rule, present));
-  return [...limits, ...book.pausedQueues.map(pauseOf)].filter((rule) => rule !== undefined);
+export function partitionRules(
+  document: RuleDocument,
+  present: RuleContext,
+): readonly PartitionRule[] {
+  const limits = document.rules.map((rule) => limitOf(rule, present));
+  return [...limits, ...document.pausedQueues.map(pauseOf)].filter((rule) => rule !== undefined);
 }
 
 /**
  * Returns the rules that `stet.concurrency` and `stet.rate` declare, except where an operator has a
  * rule with the same pattern.
  */
-export function declaredRules(book: RuleDocument, schema: SchemaSnapshot): readonly LimitRule[] {
+export function declaredRules(
+  document: RuleDocument,
+  schema: SchemaSnapshot,
+): readonly LimitRule[] {
   if (schema.allowsFlow?.() === false) return [];
-  const taken = new Set(book.rules.map(({ pattern }) => pattern));
+  const taken = new Set(document.rules.map(({ pattern }) => pattern));
   return impliedRules(schema.callableServices()).filter(({ pattern }) => !taken.has(pattern));
 }
 
@@ -98,11 +104,11 @@ export function unknownMetadata(schema: SchemaSnapshot): readonly ConditionFindi
  * Returns findings for the units and limits that appear only in the rules, or only in the metadata.
  */
 export function unmatchedLimits(
-  book: RuleDocument,
+  document: RuleDocument,
   schema: SchemaSnapshot,
 ): readonly ConditionFinding[] {
   if (schema.allowsFlow?.() === false) return [];
-  const { unmatched } = currentReports(schema, book);
+  const { unmatched } = currentReports(schema, document);
   return byService(unmatched.map(({ services: [service], text }) => ({ service, text })));
 }
 
@@ -133,7 +139,7 @@ function byService(
 }
 
 /** Converts a rule for the partitions. Returns undefined if it is disabled or sets no limit. */
-function limitOf(rule: FlowRule, { format, nowMs }: Present): LimitRule | undefined {
+function limitOf(rule: FlowRule, { format, nowMs }: RuleContext): LimitRule | undefined {
   const { pattern, concurrency, flow, disabled } = rule;
   if (disabled || (concurrency === undefined && flow === undefined)) return undefined;
   // A node may receive a rule before it learns of the format that allowed the rule.

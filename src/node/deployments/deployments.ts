@@ -20,7 +20,7 @@ import { invokerObserver } from "../metrics/metrics.ts";
 import type { CachingOptions, NodeOptions } from "../options.ts";
 import { flowFeatures, protocolVersionMax } from "../settings.ts";
 import { DeploymentTransports } from "./deployment-transports.ts";
-import { discoverThrough, type Place, postThrough } from "./discover.ts";
+import { type DeploymentLocation, discoverThrough, postThrough } from "./discover.ts";
 import { LambdaFunctions } from "./lambda.ts";
 
 /**
@@ -63,7 +63,10 @@ export class Deployments {
       metrics: options.metrics.connections,
     };
     const functions = new LambdaFunctions(options);
-    const connect = ({ uri, httpVersion, lambda = {} }: Place, overrides: typeof outbound) => {
+    const connect = (
+      { uri, httpVersion, lambda = {} }: DeploymentLocation,
+      overrides: typeof outbound,
+    ) => {
       const address = parseDeploymentAddress(uri);
       if (address?.scheme === "dial-in") return this.dialIns.transportTo(address.host);
       if (address?.scheme !== "lambda") {

@@ -31,8 +31,8 @@ export function openDialInService(
   const retirement = new AbortController();
   return {
     nodeId: self.nodeId,
-    carry: (facts, answers, signal) => dialIns.carry(facts, answers, signal),
-    takePiece: (facts, parts) => dialIns.takePiece(facts, parts),
+    carry: (info, answers, signal) => dialIns.carry(info, answers, signal),
+    takePiece: (info, parts) => dialIns.takePiece(info, parts),
     async *follow(signal) {
       const either = AbortSignal.any([signal, retirement.signal]);
       const { nodeId } = self;

@@ -30,7 +30,11 @@ export interface DiscoveryOptions {
  */
 export function discoverThrough(connect: Connect, options: DiscoveryOptions): Discover {
   return async (request) =>
-    await askOnce(connect(request), options, { ...request, method: "GET", path: DISCOVERY_PATH });
+    await sendAndClose(connect(request), options, {
+      ...request,
+      method: "GET",
+      path: DISCOVERY_PATH,
+    });
 }
 
 /**
@@ -41,38 +45,38 @@ export function postThrough(connect: Connect, options: DiscoveryOptions): PostTo
   const shared = new WeakMap<AbortSignal, Transport>();
   return async (request) => {
     const { series } = request;
-    const question = { ...request, method: "POST" } as const;
-    if (series === undefined) return await askOnce(connect(request), options, question);
+    const post = { ...request, method: "POST" } as const;
+    if (series === undefined) return await sendAndClose(connect(request), options, post);
     series.throwIfAborted();
     const transport = shared.get(series) ?? connect(request);
     if (!shared.has(series)) series.addEventListener("abort", () => void transport.close());
     shared.set(series, transport);
-    return await ask(transport, options, question);
+    return await sendRequest(transport, options, post);
   };
 }
 
 /** The address of a deployment, and the options for connecting to it. */
-export type Place = Omit<Parameters<Discover>[0], "headers" | "secretUri">;
+export type DeploymentLocation = Omit<Parameters<Discover>[0], "headers" | "secretUri">;
 
-type Connect = (place: Place) => Transport;
-type Question = Omit<Parameters<PostToDeployment>[0], "body"> & {
+type Connect = (location: DeploymentLocation) => Transport;
+type DeploymentRequest = Omit<Parameters<PostToDeployment>[0], "body"> & {
   readonly method: "GET" | "POST";
   readonly body?: Uint8Array;
 };
 
-function askOnce(...parts: Parameters<typeof ask>): Promise<DiscoverResponse> {
+function sendAndClose(...parts: Parameters<typeof sendRequest>): Promise<DiscoverResponse> {
   const [transport] = parts;
-  return ask(...parts).finally(() => transport.close());
+  return sendRequest(...parts).finally(() => transport.close());
 }
 
-async function ask(
+async function sendRequest(
   transport: Transport,
   { identity, clusterName, scheduler }: DiscoveryOptions,
-  { headers, method, path, body, series, ...place }: Question,
+  { headers, method, path, body, series, ...location }: DeploymentRequest,
 ): Promise<DiscoverResponse> {
   const response = await fetchOnce(transport, {
     method,
-    path: deploymentPath(revealUri(place), path),
+    path: deploymentPath(revealUri(location), path),
     headers: [
       ...headers,
       ["x-restate-cluster-name", clusterName],

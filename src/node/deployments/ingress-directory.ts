@@ -8,17 +8,17 @@ import type { KnownNode } from "#runtime/invoker/index";
 type ClusterParts = Pick<Cluster, "calls" | "membership">;
 
 const SERVICE = "ingress.address";
-const ASK_TIMEOUT_MS = 2_000;
+const QUERY_TIMEOUT_MS = 2_000;
 /**
  * The delay before a query is retried. A newly started node may be queried before its ingress is
  * open.
  */
-const ASK_AGAIN_MS = 1_000;
+const RETRY_MS = 1_000;
 /** The interval at which the list is repeated. It is below the idle timeout of proxies. */
 const REPEAT_MS = 20_000;
 
 /** The address that one generation of a node has reported. It may change when the node restarts. */
-interface Told {
+interface AdvertisedIngress {
   readonly generation: number;
   readonly ingress: string | undefined;
 }
@@ -31,11 +31,11 @@ interface Told {
 export class IngressDirectory {
   readonly #cluster: ClusterParts;
   readonly #scheduler: Scheduler;
-  readonly #told = new Map<number, Told>();
+  readonly #advertised = new Map<number, AdvertisedIngress>();
   readonly #followers = new Set<() => void>();
   #ownIngress: string | undefined;
   #stopWatching: (() => void) | undefined;
-  #askAgain: ScheduledCall | undefined;
+  #retry: ScheduledCall | undefined;
 
   constructor(cluster: ClusterParts, scheduler: Scheduler) {
     this.#cluster = cluster;
@@ -46,7 +46,7 @@ export class IngressDirectory {
   /** Sets the address of this node. */
   advertise(url: string): void {
     this.#ownIngress = url;
-    this.#tell();
+    this.#notifyFollowers();
   }
 
   /**
@@ -90,7 +90,8 @@ export class IngressDirectory {
       .nodes()
       .filter(({ isAlive }) => isAlive)
       .map(({ nodeId }) => {
-        const ingress = nodeId === self.nodeId ? this.#ownIngress : this.#told.get(nodeId)?.ingress;
+        const ingress =
+          nodeId === self.nodeId ? this.#ownIngress : this.#advertised.get(nodeId)?.ingress;
         return { nodeId, ingress: ingress ?? "" };
       });
   }
@@ -98,58 +99,58 @@ export class IngressDirectory {
   #join(follower: () => void): void {
     this.#followers.add(follower);
     if (this.#followers.size > 1) return;
-    this.#stopWatching = this.#cluster.membership.watch(() => this.#look());
-    this.#look();
+    this.#stopWatching = this.#cluster.membership.watch(() => this.#queryNewNodes());
+    this.#queryNewNodes();
   }
 
   #leave(follower: () => void): void {
     this.#followers.delete(follower);
     if (this.#followers.size > 0) return;
     this.#stopWatching?.();
-    this.#askAgain?.cancel();
-    this.#askAgain = undefined;
+    this.#retry?.cancel();
+    this.#retry = undefined;
   }
 
-  #tell(): void {
+  #notifyFollowers(): void {
     for (const follower of this.#followers) follower();
   }
 
   /** Queries the nodes that have started or restarted since their last query. */
-  #look(): void {
+  #queryNewNodes(): void {
     const { membership } = this.#cluster;
     for (const { nodeId, generation, isAlive } of membership.nodes()) {
       if (!isAlive || nodeId === membership.self.nodeId) continue;
-      if (this.#told.get(nodeId)?.generation === generation) continue;
-      this.#told.set(nodeId, { generation, ingress: undefined });
-      void this.#ask(nodeId, generation);
+      if (this.#advertised.get(nodeId)?.generation === generation) continue;
+      this.#advertised.set(nodeId, { generation, ingress: undefined });
+      void this.#query(nodeId, generation);
     }
-    this.#tell();
+    this.#notifyFollowers();
   }
 
-  async #ask(nodeId: number, generation: number): Promise<void> {
+  async #query(nodeId: number, generation: number): Promise<void> {
     let ingress: string | undefined;
     try {
       const target = { nodeId, service: SERVICE };
-      const options = { timeoutMs: ASK_TIMEOUT_MS };
+      const options = { timeoutMs: QUERY_TIMEOUT_MS };
       const reply = await this.#cluster.calls.call(target, new Uint8Array(), options);
       ingress = readUrl(reply);
     } catch {
       // The node has stopped again, is still starting, or its version is too old to respond.
     }
-    if (this.#told.get(nodeId)?.generation !== generation) return;
+    if (this.#advertised.get(nodeId)?.generation !== generation) return;
     if (ingress === undefined) {
-      this.#told.delete(nodeId);
-      if (this.#followers.size > 0) this.#lookLater();
+      this.#advertised.delete(nodeId);
+      if (this.#followers.size > 0) this.#retryLater();
       return;
     }
-    this.#told.set(nodeId, { generation, ingress });
-    this.#tell();
+    this.#advertised.set(nodeId, { generation, ingress });
+    this.#notifyFollowers();
   }
 
-  #lookLater(): void {
-    this.#askAgain ??= this.#scheduler.after(ASK_AGAIN_MS, () => {
-      this.#askAgain = undefined;
-      this.#look();
+  #retryLater(): void {
+    this.#retry ??= this.#scheduler.after(RETRY_MS, () => {
+      this.#retry = undefined;
+      this.#queryNewNodes();
     });
   }
 }

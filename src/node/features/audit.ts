@@ -79,8 +79,8 @@ async function readRestore(metadata: Cluster["metadata"]): Promise<AuditedRestor
   const cluster = await seedOriginOf(metadata);
   const backup = await readRestoredBackup(metadata);
   if (backup !== undefined) {
-    const { name, location: place, time: moment } = backup;
-    return { source: `backup ${name}`, location: place, moment, cluster };
+    const { name, location: backupLocation, time: moment } = backup;
+    return { source: `backup ${name}`, location: backupLocation, moment, cluster };
   }
   const document = await metadata.get(REPORT_DOCUMENT);
   const report = document && decodeReport(document.contents);

@@ -18,7 +18,7 @@ const SERVICE = "access.renew";
 const RENEW_TIMEOUT_MS = 10_000;
 
 /** The request and the response with which nodes renew a certificate. */
-interface Renewed {
+interface RenewalMessage {
   /**
    * The certificate in PEM format. It is absent in the response of a node without the authority's
    * key.
@@ -79,8 +79,8 @@ async function watchCertificates(parts: NodeParts): Promise<() => void> {
     return () => undefined;
   }
   const revocations = await openRevocations();
-  transport.register(SERVICE, async (question) => {
-    const { certificate = "", isProbe = false } = decodeJson<Renewed>(question);
+  transport.register(SERVICE, async (payload) => {
+    const { certificate = "", isProbe = false } = decodeJson<RenewalMessage>(payload);
     if (isProbe) return encodeJson(issuer.canRenew(certificate) ? { certificate } : {});
     return encodeJson({ certificate: await issuer.renew(certificate) });
   });
@@ -90,7 +90,7 @@ async function watchCertificates(parts: NodeParts): Promise<() => void> {
   // Nodes of one machine share a certificate, which the first of them renews.
   const isOwner = tls.certFile === folder.pathOf("certificate") && isFirstOnMachine(node);
   const { clock, scheduler } = world;
-  const renew = (certificate: string) => askAuthority(cluster, { certificate });
+  const renew = (certificate: string) => callAuthority(cluster, { certificate });
   const reload = () => {
     certificates.refresh();
     return certificates.current;
@@ -112,7 +112,7 @@ async function watchCertificates(parts: NodeParts): Promise<() => void> {
     conditions,
     intervalMs: tls.refreshIntervalMs,
     isKeyThere: async () => {
-      await askAuthority(cluster, { certificate: certificates.current.cert ?? "", isProbe: true });
+      await callAuthority(cluster, { certificate: certificates.current.cert ?? "", isProbe: true });
       return true;
     },
   });
@@ -128,18 +128,25 @@ async function watchCertificates(parts: NodeParts): Promise<() => void> {
  * Requests a signed certificate from this node and then from the others, until one has the
  * authority's key.
  */
-async function askAuthority({ membership, transport }: Cluster, asked: Renewed): Promise<string> {
+async function callAuthority(
+  { membership, transport }: Cluster,
+  request: RenewalMessage,
+): Promise<string> {
   const { self } = membership;
   const others = membership.nodes().filter(({ nodeId }) => nodeId !== self.nodeId);
   // Try live nodes first, since nodes that are down would use up the whole timeout.
   const first = others.filter(({ isAlive }) => isAlive);
-  const last = others.filter(({ isAlive }) => !isAlive && asked.isProbe !== true);
+  const last = others.filter(({ isAlive }) => !isAlive && request.isProbe !== true);
   let failure: unknown;
   for (const { nodeId } of [self, ...first, ...last]) {
     try {
       const options = { timeoutMs: RENEW_TIMEOUT_MS };
-      const answer = await transport.call({ nodeId, service: SERVICE }, encodeJson(asked), options);
-      const { certificate } = decodeJson<Renewed>(answer);
+      const answer = await transport.call(
+        { nodeId, service: SERVICE },
+        encodeJson(request),
+        options,
+      );
+      const { certificate } = decodeJson<RenewalMessage>(answer);
       if (certificate !== undefined) return certificate;
     } catch (error) {
       failure = error;

@@ -22,7 +22,7 @@ import { type NodeRules, RULES_INSPECTOR } from "./rules.ts";
 
 const DOCUMENT_NAME = "schema/events";
 const MS_PER_SECOND = 1_000;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 const RULES_WAIT_MS = 10_000;
 const REFRESH_PAUSE_MS = 1_000;
 
@@ -36,7 +36,7 @@ export async function openEvents(parts: Parts) {
   await events.open();
   return {
     routeServices: { events: () => events.service() },
-    readBook: () => events.readBook(),
+    readEventRules: () => events.readEventRules(),
     close: () => events.close(),
   };
 }
@@ -51,7 +51,7 @@ class NodeEvents {
   #rules: readonly EventRule[] = [];
   #hasDestinations = false;
   /** The format for which partitions were last given their rules. */
-  #toldFormat: number | undefined;
+  #publishedFormat: number | undefined;
   #isClosed = false;
   readonly #unwatchers: (() => void)[] = [];
 
@@ -68,26 +68,26 @@ class NodeEvents {
       });
     });
     this.#unwatchers.push(unwatch);
-    rules.registry.onChange(() => this.#tellPartitions());
+    rules.registry.onChange(() => this.#publishRules());
     // A cluster that begins to encrypt drops its indexes of objects.
-    this.#parts.keys?.onActive(() => this.#tellPartitions());
+    this.#parts.keys?.onActive(() => this.#publishRules());
     await this.#opening;
     host.rules.refresh = () => this.#refresh();
-    this.#tellPartitions();
+    this.#publishRules();
     // The membership document also has the format that the cluster has enabled.
     const unwatchFormat = cluster.membership.watch(() => {
-      if (cluster.format !== this.#toldFormat) this.#tellPartitions();
+      if (cluster.format !== this.#publishedFormat) this.#publishRules();
     });
-    let told = registry.view().document;
+    let published = registry.view().document;
     const unwatchSchema = registry.onChange(({ document }) => {
-      if (document !== told) this.#tellPartitions();
-      told = document;
+      if (document !== published) this.#publishRules();
+      published = document;
     });
     let releasedCount = this.#parts.released()?.size ?? 0;
     const unwatchPause = cluster.metadata.watch(PAUSE_DOCUMENT, () => {
       const before = releasedCount;
       releasedCount = this.#parts.released()?.size ?? 0;
-      if (releasedCount !== before) this.#tellPartitions();
+      if (releasedCount !== before) this.#publishRules();
     });
     this.#unwatchers.push(unwatchFormat, unwatchSchema, unwatchPause);
   }
@@ -100,7 +100,7 @@ class NodeEvents {
   /**
    * Reads the latest destinations and rules. Returns undefined if the cluster has never had any.
    */
-  async readBook() {
+  async readEventRules() {
     const hasEvents = (await this.#parts.cluster.metadata.getLatest(DOCUMENT_NAME)) !== undefined;
     return hasEvents ? await (await this.service()).read() : undefined;
   }
@@ -135,7 +135,7 @@ class NodeEvents {
         registry.setBuiltIn(builtIn);
         this.#rules = rules;
         this.#hasDestinations = builtIn.length > 0;
-        this.#tellPartitions();
+        this.#publishRules();
       },
       onAttempt: ({ destination, outcome, durationMs, ageMs }) => {
         const { attempts, duration, delay } = metrics.events;
@@ -158,7 +158,7 @@ class NodeEvents {
       try {
         await rules.registry.refresh();
         await registry.refresh();
-        await this.readBook();
+        await this.readEventRules();
         return true;
       } catch {
         await sleep(this.#parts.world.scheduler, REFRESH_PAUSE_MS);
@@ -167,10 +167,10 @@ class NodeEvents {
     return false;
   }
 
-  #tellPartitions(): void {
+  #publishRules(): void {
     const { host, rules, registry, cluster, world, conditions, keys } = this.#parts;
     const { format } = cluster;
-    this.#toldFormat = format;
+    this.#publishedFormat = format;
     const limits = partitionRules(rules.registry.view(), { format, nowMs: world.clock.nowMs() });
     const declared = declaredRules(rules.registry.view(), registry.view());
     conditions.replace("METADATA_IGNORED", ignoredMetadata(registry.view()));
@@ -205,7 +205,7 @@ class NodeEvents {
           const text = `The change is stored, but partition ${partitionId} does not follow it yet`;
           throw new ServerError("PARTITION_UNAVAILABLE", text);
         }
-        await sleep(this.#parts.world.scheduler, LOOK_MS);
+        await sleep(this.#parts.world.scheduler, POLL_MS);
       }
     }
   }

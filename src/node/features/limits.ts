@@ -16,7 +16,7 @@ import { observeGroups, observeLimits } from "../metrics/limit-metrics.ts";
 const DESCRIBED_MAX = 3;
 
 /** Reports the usage of limits and groups: in the admin API, in metrics and as conditions. */
-export function openLimits(parts: NodeParts) {
+export function openLimitUsage(parts: NodeParts) {
   const { host, world, metrics, conditions, logger, registry } = parts;
   const watch = new LimitWatch(host, world.clock);
   const stalls = new StallWatch(host, world.clock, () => hasGroups(registry.view()));

@@ -18,7 +18,7 @@ import type { NodeRegistrySync } from "./registry.ts";
 const COUNTS_SERVICE = "releases.counts";
 const COUNTS_TIMEOUT_MS = 2_000;
 
-interface Question {
+interface CountsRequest {
   readonly release: string;
   /** The version of the registry that the calling node has. */
   readonly version: number;
@@ -26,35 +26,35 @@ interface Question {
 
 export function openReleases(parts: AnnouncingParts & { registrySync: NodeRegistrySync }) {
   const { registry, cluster, host, world, deployments } = parts;
-  const keeper = new ReleaseController({
+  const controller = new ReleaseController({
     registry,
     clock: world.clock,
     scheduler: world.scheduler,
     logger: parts.logger.child({ component: "releases" }),
     isController: () => host.processor(host.partitionOfKey(0n))?.isLeader === true,
-    count: (release) => askNodes(parts, release),
+    count: (release) => collectCounts(parts, release),
     isInherited: async (release) => (await findInherited(parts, [release])).length > 0,
     announce: (release, index) => announceRelease(parts, release, index),
   });
   deployments.refreshSchema = parts.registrySync.catchUp;
-  cluster.calls.register(COUNTS_SERVICE, async (question) => {
-    const { release, version } = decodeJson<Question>(question);
+  cluster.calls.register(COUNTS_SERVICE, async (payload) => {
+    const { release, version } = decodeJson<CountsRequest>(payload);
     if (registry.view().version < version) await registry.refresh();
     return encodeJson(deployments.trials.cohortsOf(release));
   });
   const follow = (): void => {
     const { releases = [] } = registry.view().document;
     deployments.trials.retain(releases.filter(isRunning));
-    if (releases.some(needsController)) keeper.wake();
+    if (releases.some(needsController)) controller.wake();
   };
   const unwatch = registry.onChange(follow);
   return {
-    routeServices: { releases: keeper },
+    routeServices: { releases: controller },
     start: follow,
-    reportConditions: () => parts.conditions.replace("RELEASE_FAILING", keeper.findings()),
+    reportConditions: () => parts.conditions.replace("RELEASE_FAILING", controller.findings()),
     close() {
       unwatch();
-      keeper.close();
+      controller.close();
     },
   };
 }
@@ -73,18 +73,21 @@ export async function findInherited(
   return foreign.length > 0 && (await seedOriginOf(cluster.metadata)) !== undefined ? foreign : [];
 }
 
-async function askNodes(
+async function collectCounts(
   { cluster, registry }: NodeParts,
   release: Release,
 ): Promise<ReleaseCounts> {
-  const question: Question = { release: releaseNameOf(release), version: registry.view().version };
+  const request: CountsRequest = {
+    release: releaseNameOf(release),
+    version: registry.view().version,
+  };
   const nodes = cluster.membership.nodes();
   const answers = await Promise.all(
     nodes.map(async ({ nodeId, isAlive }) => {
       if (!isAlive) return undefined;
       const target = { nodeId, service: COUNTS_SERVICE } as const;
       return cluster.calls
-        .call(target, encodeJson(question), { timeoutMs: COUNTS_TIMEOUT_MS })
+        .call(target, encodeJson(request), { timeoutMs: COUNTS_TIMEOUT_MS })
         .then(decodeJson<readonly ReleaseCohort[]>, () => undefined);
     }),
   );

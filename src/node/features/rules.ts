@@ -15,7 +15,7 @@ import type { NodeParts } from "../feature.ts";
 export const RULES_INSPECTOR = "events.rules";
 /** The inspector that returns a digest of the limits that a partition applies. */
 const LIMITS_INSPECTOR = "limits.digest";
-const LOOK_MS = 20;
+const POLL_MS = 20;
 
 export type NodeRules = Awaited<ReturnType<typeof openRules>>;
 
@@ -37,7 +37,7 @@ export async function openRules(parts: NodeParts) {
     registry,
     routeServices: {
       rules: registry,
-      awaitLimits: (patienceMs: number) => awaitLimits(parts, patienceMs),
+      awaitLimits: (timeoutMs: number) => awaitLimits(parts, timeoutMs),
     },
     inspectors,
     close: () => registry.close(),
@@ -50,18 +50,18 @@ export async function openRules(parts: NodeParts) {
  */
 async function awaitLimits(
   { host, world, cluster }: NodeParts,
-  patienceMs: number,
+  timeoutMs: number,
 ): Promise<readonly number[]> {
   // Leaders that run the previous version cannot answer this query.
   if (!allows(cluster.format, "flow-control")) return [];
-  const giveUpAtMs = world.clock.monotonicMs() + patienceMs;
+  const giveUpAtMs = world.clock.monotonicMs() + timeoutMs;
   const leftMs = (): number => giveUpAtMs - world.clock.monotonicMs();
   const follows = async (partitionId: number): Promise<boolean> => {
     try {
-      const question = { partitionId, name: LIMITS_INSPECTOR, request: null };
+      const query = { partitionId, name: LIMITS_INSPECTOR, request: null };
       const answer = await host.inspect({
-        ...question,
-        leaderTimeoutMs: Math.max(LOOK_MS, leftMs()),
+        ...query,
+        leaderTimeoutMs: Math.max(POLL_MS, leftMs()),
       });
       // Compare with the newest limits, since another write may have superseded this one.
       return answer !== undefined && decodeJson(answer) === digestOf(host.rules.known ?? []);
@@ -70,7 +70,7 @@ async function awaitLimits(
       throw error;
     }
   };
-  for (let behind = host.allPartitionIds; ; await sleep(world.scheduler, LOOK_MS)) {
+  for (let behind = host.allPartitionIds; ; await sleep(world.scheduler, POLL_MS)) {
     const answers = await Promise.all(behind.map(follows));
     behind = behind.filter((_id, index) => !answers[index]);
     if (behind.length === 0 || leftMs() <= 0) return behind;

@@ -50,7 +50,7 @@ export async function openSubscriptions(parts: NodeParts & { kafka: NodeKafka })
     schema: () => schema.latest(),
     format: () => cluster.format,
     progressOf: (subscription) => new ProducerLink(subscription, partitions),
-    reports: () => askNodes(cluster),
+    reports: () => collectReports(cluster),
   });
   const runner = new SubscriptionRunner({
     ...shared,
@@ -123,12 +123,14 @@ function partitionsOf({ cluster, host, admission }: NodeParts): PartitionAccess 
  * Collects all nodes' reports. A node that does not respond is omitted, so its streams appear only
  * once other nodes have taken them over.
  */
-async function askNodes({ membership, calls }: Cluster): Promise<readonly NodeReport[]> {
-  const asked = membership.nodes().map(async ({ nodeId, isAlive }) => {
+async function collectReports({ membership, calls }: Cluster): Promise<readonly NodeReport[]> {
+  const requests = membership.nodes().map(async ({ nodeId, isAlive }) => {
     if (!isAlive) return [];
     const target = { nodeId, service: REPORT_SERVICE } as const;
     const answer = await calls.call(target, new Uint8Array(), { timeoutMs: REPORT_TIMEOUT_MS });
     return decodeJson<SubscriptionReport[]>(answer).map((report) => ({ ...report, node: nodeId }));
   });
-  return (await Promise.allSettled(asked)).flatMap((each) => ("value" in each ? each.value : []));
+  return (await Promise.allSettled(requests)).flatMap((each) =>
+    "value" in each ? each.value : [],
+  );
 }

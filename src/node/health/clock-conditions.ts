@@ -25,13 +25,13 @@ export async function findClockDifference(
     .filter((node) => node.isAlive && node.nodeId !== ownId && isFirst(node));
   const aheadMs = await Promise.all(
     others.map(async ({ nodeId }): Promise<number | undefined> => {
-      const askedAtMs = clock.nowMs();
-      const theirsMs = await askForTime(calls, nodeId);
-      const answeredAtMs = clock.nowMs();
+      const requestedAtMs = clock.nowMs();
+      const theirsMs = await fetchPeerTime(calls, nodeId);
+      const respondedAtMs = clock.nowMs();
       if (theirsMs === undefined) return undefined;
       // The peer read its clock between request and response, so only an offset beyond that
       // interval counts.
-      return Math.max(0, theirsMs - answeredAtMs) + Math.min(0, theirsMs - askedAtMs);
+      return Math.max(0, theirsMs - respondedAtMs) + Math.min(0, theirsMs - requestedAtMs);
     }),
   );
   const all = [0, ...aheadMs.filter((ms) => ms !== undefined)].sort((a, b) => a - b);
@@ -46,7 +46,7 @@ function isFirst({ machine, nodeName }: NodeInfo): boolean {
   return machine === undefined || machine === nodeName;
 }
 
-async function askForTime(calls: Cluster["calls"], nodeId: number): Promise<number | undefined> {
+async function fetchPeerTime(calls: Cluster["calls"], nodeId: number): Promise<number | undefined> {
   try {
     const target = { nodeId, service: REPORT_SERVICE };
     const reply = await calls.call(target, new Uint8Array(0), { timeoutMs: TIMEOUT_MS });

@@ -17,7 +17,7 @@ export interface WatchedNode {
   readonly cluster: Cluster;
   readonly invoker: Pick<NodeInvoker, "statistics">;
   /** Returns the schedules that should make calls but do not, each with its name. */
-  scheduleProblems(): ScheduleTroubleList;
+  scheduleProblems(): ScheduleProblemList;
   /** Lets the features report their own problems. */
   reportFeatures(): void;
   readonly dataDirectory: string;
@@ -27,9 +27,9 @@ export interface WatchedNode {
 }
 
 /** Checks that are expensive or call other nodes run less often. */
-const LOOKS_PER_LEADERS = 3;
-const LOOKS_PER_PROCESS = 10;
-const LOOKS_PER_CLOCKS = 60;
+const TICKS_PER_LEADER_CHECK = 3;
+const TICKS_PER_PROCESS_CHECK = 10;
+const TICKS_PER_CLOCK_CHECK = 60;
 /**
  * A replica counts as behind beyond this many unapplied entries. A busy replica applies about
  * 20,000 per second.
@@ -80,14 +80,14 @@ export function reportInvoker(conditions: Conditions, statistics: InvokerStatist
   conditions.replace("INVOKER_MEMORY_FULL", isFull ? [{ detail: memoryText }] : []);
 }
 
-type ScheduleTroubleList = readonly (readonly [name: string, trouble: ScheduleProblem])[];
+type ScheduleProblemList = readonly (readonly [name: string, trouble: ScheduleProblem])[];
 
 const SCHEDULE_CODES = { stopped: "SCHEDULE_STOPPED", "no-handler": "SCHEDULE_WITHOUT_HANDLER" };
 
 /** Reports the schedules that should make calls but do not. */
-export function reportSchedules(conditions: Conditions, troubles: ScheduleTroubleList): void {
-  for (const [trouble, code] of Object.entries(SCHEDULE_CODES)) {
-    const names = troubles.filter(([, each]) => each === trouble).map(([name]) => name);
+export function reportSchedules(conditions: Conditions, problems: ScheduleProblemList): void {
+  for (const [problem, code] of Object.entries(SCHEDULE_CODES)) {
+    const names = problems.filter(([, each]) => each === problem).map(([name]) => name);
     const detail = names.slice(0, NAMES_MAX).join(", ");
     conditions.replace(code as ConditionCode, names.length > 0 ? [{ detail }] : []);
   }
@@ -98,25 +98,25 @@ export function watchNode(conditions: Conditions, node: WatchedNode): () => void
   const { cluster, invoker, world } = node;
   const { clock, scheduler } = world;
   const readProcess = world.watchProcess(node.dataDirectory, node.queryBytes);
-  let lookCount = 0;
-  const lookLater = () => scheduler.after(msToNextSecond(clock.monotonicMs()), look);
-  let next = lookLater();
-  function look(): void {
-    next = lookLater();
-    lookCount += 1;
+  let tickCount = 0;
+  const scheduleTick = () => scheduler.after(msToNextSecond(clock.monotonicMs()), tick);
+  let next = scheduleTick();
+  function tick(): void {
+    next = scheduleTick();
+    tickCount += 1;
     reportCluster(conditions, cluster);
     reportInvoker(conditions, invoker.statistics());
     reportSchedules(conditions, node.scheduleProblems());
     node.reportFeatures();
-    if (lookCount % LOOKS_PER_LEADERS === 0) {
+    if (tickCount % TICKS_PER_LEADER_CHECK === 0) {
       void findUnreachableLeaders(cluster).then((findings) =>
         conditions.replace("LEADER_UNREACHABLE", findings),
       );
     }
-    if (lookCount % LOOKS_PER_PROCESS === 0) {
+    if (tickCount % TICKS_PER_PROCESS_CHECK === 0) {
       void readProcess().then((readings) => reportProcess(conditions, readings));
     }
-    if (lookCount % LOOKS_PER_CLOCKS === LOOKS_PER_PROCESS) {
+    if (tickCount % TICKS_PER_CLOCK_CHECK === TICKS_PER_PROCESS_CHECK) {
       void findClockDifference(cluster, clock).then((findings) =>
         conditions.replace("CLOCKS_DIFFER", findings),
       );

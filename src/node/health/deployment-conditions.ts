@@ -34,28 +34,28 @@ export function watchAttempts(
    * Deployments that are unreachable or refuse. While this is empty, successful attempts need no
    * work.
    */
-  const troubled = new Set<string>();
+  const unhealthy = new Set<string>();
   /** Invocations that keep failing, by deployment. */
-  const stubborn = new Map<string, Set<InvocationId>>();
+  const keepFailing = new Map<string, Set<InvocationId>>();
   const refusing = new Set<string>();
   // The details of these conditions quote handlers, so remove them when cached contents are
   // dropped. The next failure adds new details.
   caches?.onDrop(() => {
     for (const deployment of refusing) conditions.report("DEPLOYMENT_REFUSES", { deployment });
-    for (const deployment of stubborn.keys()) {
+    for (const deployment of keepFailing.keys()) {
       conditions.report("INVOCATIONS_KEEP_FAILING", { deployment });
     }
   });
   const noteAnswer = (deployment: DeploymentId): void => {
-    if (!troubled.delete(deployment)) return;
+    if (!unhealthy.delete(deployment)) return;
     refusing.delete(deployment);
     conditions.clear("DEPLOYMENT_UNREACHABLE", { deployment });
     conditions.clear("DEPLOYMENT_REFUSES", { deployment });
   };
   const forget = (invocationId: InvocationId): void => {
-    for (const [deployment, ids] of stubborn) {
+    for (const [deployment, ids] of keepFailing) {
       if (!ids.delete(invocationId) || ids.size > 0) continue;
-      stubborn.delete(deployment);
+      keepFailing.delete(deployment);
       conditions.clear("INVOCATIONS_KEEP_FAILING", { deployment });
     }
   };
@@ -69,15 +69,15 @@ export function watchAttempts(
     const removed = isRegistered(deploymentId) ? "" : REMOVED;
     const text = removed + cause.failure.message.slice(0, TEXT_LENGTH_MAX);
     if (code !== undefined) {
-      troubled.add(deploymentId);
+      unhealthy.add(deploymentId);
       if (code === "DEPLOYMENT_REFUSES") refusing.add(deploymentId);
       conditions.report(code, { ...subject, detail: text });
     }
     if (attempt.attempt >= ATTEMPTS_MANY && attempt.isTransient) {
       const detail = `${attempt.invocationId}, attempt ${attempt.attempt}: ${text}`;
       conditions.report("INVOCATIONS_KEEP_FAILING", { ...subject, detail });
-      const known = stubborn.get(deploymentId);
-      if (known === undefined) stubborn.set(deploymentId, new Set([attempt.invocationId]));
+      const known = keepFailing.get(deploymentId);
+      if (known === undefined) keepFailing.set(deploymentId, new Set([attempt.invocationId]));
       else known.add(attempt.invocationId);
     }
   };
@@ -94,7 +94,7 @@ export function watchAttempts(
     },
     onAttemptFinished: (partitionId, attempt) => {
       observer.onAttemptFinished?.(partitionId, attempt);
-      if (troubled.size > 0 || attempt.cause !== undefined) note(attempt);
+      if (unhealthy.size > 0 || attempt.cause !== undefined) note(attempt);
     },
   };
 }

@@ -112,7 +112,7 @@ export function readHealth(sources: HealthSources): NodeHealth {
 const KINDS: Readonly<Record<string, ConditionKind>> = CONDITION_KINDS;
 
 /** Whether the node can do its work. This decides the HTTP status that health probes get. */
-export function isFit({ status, problems }: NodeHealth): boolean {
+export function isNodeFit({ status, problems }: NodeHealth): boolean {
   return status === "Alive" && problems.every(({ code }) => KINDS[code]?.isNodeUnfit !== true);
 }
 

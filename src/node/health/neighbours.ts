@@ -19,7 +19,7 @@ export function registerMetrics({ calls }: Cluster, render: () => Promise<string
 
 /** Fetches the metrics of the other nodes of this machine, in the Prometheus text format. */
 export function neighbourMetrics(cluster: Cluster | undefined): Promise<readonly string[]> {
-  return askNeighbours(cluster, METRICS_SERVICE, METRICS_MS_MAX);
+  return callNeighbours(cluster, METRICS_SERVICE, METRICS_MS_MAX);
 }
 
 /** Fetches the conditions and notices of the other nodes of this machine. */
@@ -27,7 +27,7 @@ export async function neighbourConditions(
   cluster: Cluster | undefined,
 ): Promise<readonly Condition[]> {
   const service = "cluster.report";
-  const reports = await askNeighbours<NodeReport>(cluster, service, CONDITIONS_MS_MAX);
+  const reports = await callNeighbours<NodeReport>(cluster, service, CONDITIONS_MS_MAX);
   return reports.flatMap(({ nodeId, conditions = [], notices = [] }) =>
     [...conditions, ...notices].map((condition) => ({ node: nodeId, ...condition })),
   );
@@ -37,7 +37,7 @@ export async function neighbourConditions(
  * Calls a service on the other nodes of this machine, and returns the successful responses. Only
  * the first node, which reports for the whole machine, does so; other nodes get an empty list.
  */
-async function askNeighbours<T>(
+async function callNeighbours<T>(
   cluster: Cluster | undefined,
   service: string,
   timeoutMs: number,

@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
 
 /** The shortest measuring interval. A shorter interval would reflect individual requests. */
-const STRETCH_MS_MIN = 500;
+const INTERVAL_MS_MIN = 500;
 
 /** Returns a function that gives the recent event loop utilization, from 0 to 1. */
 export function createLoadMeter(): () => number {
@@ -10,7 +10,7 @@ export function createLoadMeter(): () => number {
   let share = 0;
   return () => {
     const nowMs = performance.now();
-    if (nowMs - atMs < STRETCH_MS_MIN) return share;
+    if (nowMs - atMs < INTERVAL_MS_MIN) return share;
     const now = performance.eventLoopUtilization();
     share = performance.eventLoopUtilization(now, before).utilization;
     before = now;

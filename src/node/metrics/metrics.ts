@@ -73,10 +73,10 @@ export function ingressObserver({ ingress }: Metrics, conditions: Conditions): I
       limited.add();
       conditions.report("OVERLOADED", { setting: "ingress.concurrent-api-requests-limit" });
     },
-    onRequestFinished: (facts) => {
+    onRequestFinished: (finished) => {
       inflight.add(-1);
-      if (facts === undefined) return;
-      const { service, mode, outcome, durationMs } = facts;
+      if (finished === undefined) return;
+      const { service, mode, outcome, durationMs } = finished;
       const known = mode === "call" ? services : sends;
       let metrics = known.get(service);
       if (metrics === undefined) {

@@ -108,7 +108,7 @@ export async function openAdmin(
     webUiFolder: admin.webUiEnabled ? WEB_UI_FOLDER : undefined,
     peers: peersOf(cluster),
   });
-  cluster.transport.register(PEER_SERVICE, async (question) => created.answerPeer(question));
+  cluster.transport.register(PEER_SERVICE, async (request) => created.answerPeer(request));
   return created;
 }
 
@@ -117,13 +117,13 @@ function peersOf({ membership, transport }: Cluster): OperationPeers {
   return {
     nodeId: membership.self.nodeId,
     nodeIds: () => membership.nodes().map(({ nodeId }) => nodeId),
-    ask: (nodeId, question) =>
-      transport.call({ nodeId, service: PEER_SERVICE }, question, { timeoutMs: STATUS_TIMEOUT_MS }),
+    ask: (nodeId, request) =>
+      transport.call({ nodeId, service: PEER_SERVICE }, request, { timeoutMs: STATUS_TIMEOUT_MS }),
   };
 }
 
 /** Lets the admin API call a service on any node, as the CLI does. The default is this node. */
 function askServicesOf({ membership, transport }: Cluster): CallNodeService {
-  return (service, question, { node = membership.self.nodeId, ...options }) =>
-    transport.call({ nodeId: node, service }, question, options);
+  return (service, request, { node = membership.self.nodeId, ...options }) =>
+    transport.call({ nodeId: node, service }, request, options);
 }

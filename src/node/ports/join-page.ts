@@ -22,7 +22,7 @@ const newNode = z.object({
  * Handles `POST /join`, which issues a certificate to a new node. A client without a valid join
  * token gets no information beyond the refusal.
  */
-export async function answerJoin(
+export async function handleJoin(
   admit: NodePortsOptions["admit"],
   request: HttpRequest,
   response: HttpResponse,

@@ -4,9 +4,9 @@ import type { ConnectionInfo } from "#platform/listener/connection-facts";
 import { type HttpRequest, type HttpResponse, HttpServer } from "#platform/listener/http-server";
 import { REVISION, VERSION } from "#platform/version";
 import { NODE_PAGES } from "#security/permissions/node-pages";
-import { isFit, type NodeHealth } from "../health/health.ts";
+import { isNodeFit, type NodeHealth } from "../health/health.ts";
 import type { NodePortsOptions } from "../world.ts";
-import { answerJoin } from "./join-page.ts";
+import { handleJoin } from "./join-page.ts";
 import { findScrapeRefusal } from "./metrics-guard.ts";
 
 /** Supplies the metrics and the health that the node port serves. */
@@ -50,7 +50,7 @@ const ANSWERS: Readonly<Record<NodePath, AnswerPage>> = {
     const health = await options.health();
     response.setHeader("content-type", "application/json");
     const body = JSON.stringify({ ...health, version: VERSION, revision: REVISION || null });
-    end(response, isFit(health) ? 200 : 503, body);
+    end(response, isNodeFit(health) ? 200 : 503, body);
   },
 };
 
@@ -63,7 +63,7 @@ export function createNodeEndpoint(
     const { isEncrypted } = connection;
     const isJoin = request.method === "POST" && request.url === "/join" && isEncrypted === true;
     const answered = isJoin
-      ? answerJoin(admit, request, response, connection)
+      ? handleJoin(admit, request, response, connection)
       : answer(options, { request, response, connection, refuse, metricsAuthorizer });
     answered.catch((error: Error) => {
       end(response, 500, `This node cannot answer: ${error.message}\n`);

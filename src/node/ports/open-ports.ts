@@ -16,23 +16,23 @@ const POWERS = {
 type PortName = keyof typeof POWERS;
 
 /** The means by which clients of the admin port can authenticate. */
-interface Proofs {
+interface AdminAuthentication {
   readonly tokens: { readonly isProtected: boolean };
   readonly authenticators: readonly unknown[];
 }
 
 /**
  * Returns the ports that other machines can use without authentication.
- * @param asksForProof whether the admin port requires authentication
+ * @param adminRequiresAuth whether the admin port requires authentication
  */
 export function findOpenPorts(
   configuration: StetConfiguration,
-  asksForProof: boolean,
+  adminRequiresAuth: boolean,
 ): readonly PortName[] {
   const { tls, ingress } = configuration;
   const isClosed: Readonly<Record<PortName, boolean>> = {
     node: tls.mode === "require" && tls.requiresCertificate,
-    admin: asksForProof,
+    admin: adminRequiresAuth,
     ingress: ingress.requiresToken,
   };
   const names = Object.keys(POWERS) as PortName[];
@@ -46,7 +46,7 @@ export function findOpenPorts(
 /** Logs a warning that lists the open ports, if the admin port or the node port is open. */
 export function reportOpenPorts(
   { configuration, logger }: NodeOptions,
-  { tokens, authenticators }: Proofs,
+  { tokens, authenticators }: AdminAuthentication,
 ): void {
   const { machine, nodeName } = configuration.node;
   // The nodes of a machine have the same settings.
@@ -66,12 +66,13 @@ export function reportOpenPorts(
  */
 export function reportOpenIngress(
   { configuration, conditions }: Pick<NodeOptions, "configuration" | "conditions">,
-  asksForProof: boolean,
+  adminRequiresAuth: boolean,
 ): void {
   const { machine, nodeName } = configuration.node;
   // The nodes of a machine share the port.
   if (configuration.ingress.isMeantOpen || (machine ?? nodeName) !== nodeName) return;
-  const isOpen = asksForProof && findOpenPorts(configuration, asksForProof).includes("ingress");
+  const isOpen =
+    adminRequiresAuth && findOpenPorts(configuration, adminRequiresAuth).includes("ingress");
   conditions.replace(
     "INGRESS_OPEN",
     isOpen ? [{ detail: nameOf(configuration, ["ingress"]) }] : [],
@@ -103,7 +104,7 @@ export function refuseOpenPorts(configuration: StetConfiguration): string | unde
 /**
  * Derives the protection options of a starting node from `--production` and `require-protection`.
  */
-export function stanceOf(
+export function protectionOptionsOf(
   configuration: StetConfiguration,
   hasFlag: boolean,
 ): Pick<NodeOptions, "isProduction" | "wantsProtection"> {
@@ -133,7 +134,7 @@ export function watchOpenPorts(
   // The nodes of a machine share a certificate.
   const machineOf = ({ machine, nodeName }: Pick<NodeInfo, "machine" | "nodeName">) =>
     machine ?? nodeName;
-  const look = (): void => {
+  const check = (): void => {
     const plain = membership
       .nodes()
       .filter((each) => machineOf(each) !== machineOf(node) && each.storageState !== "gone")
@@ -152,8 +153,8 @@ export function watchOpenPorts(
       logger.warn("Cannot note whether other nodes have a certificate", { file, error });
     }
   };
-  look();
-  return membership.watch(look);
+  check();
+  return membership.watch(check);
 }
 
 function noteOpenPeers(file: string, areOpen: boolean): void {

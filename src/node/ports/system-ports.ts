@@ -47,10 +47,10 @@ export class SystemPorts implements NodePorts {
     });
     this.#node = new Port("node", node.listener, nodeListener);
     // Admin clients that connect during the start wait briefly, or get the reason for the delay.
-    const waitingRoom = new StartupServer(() => reasonToWait(conditions));
+    const startupServer = new StartupServer(() => reasonToWait(conditions));
     const adminListener = new Listener({
       port: "admin",
-      servers: waitingRoom,
+      servers: startupServer,
       conditions,
       tls: portTls(options, "admin"),
     });

@@ -6,9 +6,9 @@ import { ClusterError } from "#base/cluster-error";
 import type { Logger } from "#base/logger";
 import type { StetConfiguration } from "#platform/config/index";
 import { findPort } from "./find-port.ts";
-import { NodeChange } from "./node-change.ts";
+import { NodeCountChange } from "./node-change.ts";
 import { NodeCountFile, type NodeCounts } from "./node-count.ts";
-import { type WorkerPlace, workerFolderOf, workerNameOf } from "./worker.ts";
+import { type WorkerAssignment, workerFolderOf, workerNameOf } from "./worker.ts";
 import { WorkerProcess } from "./worker-process.ts";
 
 export interface MachineOptions {
@@ -17,7 +17,7 @@ export interface MachineOptions {
   /** Resolves when the process receives a stop signal. */
   readonly stopped: Promise<void>;
   /** Starts the process of a node. */
-  readonly startWorker?: (worker: WorkerPlace) => WorkerProcess;
+  readonly startWorker?: (worker: WorkerAssignment) => WorkerProcess;
 }
 
 /** Bounds of the backoff before a node is restarted. The first restart is immediate. */
@@ -77,7 +77,7 @@ class Machine {
     const before = this.#counts.read();
     const wanted = worker.threadCount;
     const count = Math.max(wanted, before.present);
-    this.#refuseStrangers(numbersBetween(before.present, wanted));
+    this.#refuseExistingFolders(numbersBetween(before.present, wanted));
     // Keep the lower `wanted` until `#adjust` has reactivated the nodes whose removal had begun. If
     // this start crashes before that, the next start reactivates them.
     this.#counts.write({ present: count, wanted: Math.min(wanted, before.wanted) });
@@ -88,7 +88,9 @@ class Machine {
     logger.info("Starting a node per core", { nodes: indexes.length });
     const workers = indexes.map((index) => ({ index, count: indexes.length, ...ports }));
     const ready = workers.map(() => Promise.withResolvers<void>());
-    const exitCodes = workers.map((worker, at) => this.#keep(worker, () => ready[at]?.resolve()));
+    const exitCodes = workers.map((worker, at) =>
+      this.#supervise(worker, () => ready[at]?.resolve()),
+    );
     const areReady = Promise.all(ready.map(({ promise }) => promise));
     areReady
       .then(() => this.#adjust(before, { present: count, wanted }))
@@ -102,7 +104,7 @@ class Machine {
    * Throws if the folder for a new node already exists. The node would take over another server's
    * data, and a later start might delete that data.
    */
-  #refuseStrangers(indexes: readonly number[]): void {
+  #refuseExistingFolders(indexes: readonly number[]): void {
     const { node } = this.#options.configuration;
     const directory = indexes.map((index) => workerFolderOf(node, index)).find(existsSync);
     if (directory === undefined) return;
@@ -120,7 +122,7 @@ class Machine {
   async #adjust(before: NodeCounts, { present, wanted }: NodeCounts): Promise<void> {
     const { configuration, logger } = this.#options;
     logger.info("All nodes of this machine are ready", { nodes: present });
-    const change = new NodeChange({
+    const change = new NodeCountChange({
       node: configuration.node,
       logger,
       first: () => assertPresent(this.#processes.get(1), "the first node is kept running"),
@@ -141,7 +143,7 @@ class Machine {
   }
 
   /** Runs a node and restarts it when it exits. Resolves with its exit code once it stays down. */
-  async #keep(worker: WorkerPlace, onReady: () => void): Promise<number> {
+  async #supervise(worker: WorkerAssignment, onReady: () => void): Promise<number> {
     const { configuration, logger, stopped, startWorker = WorkerProcess.start } = this.#options;
     const name = workerNameOf(configuration.node.nodeName, worker.index);
     const isWanted = worker.index <= configuration.worker.threadCount;

@@ -6,7 +6,7 @@ import type { StetConfiguration } from "#platform/config/index";
 import { workerFolderOf, workerNameOf } from "./worker.ts";
 import type { WorkerProcess } from "./worker-process.ts";
 
-export interface NodeChangeOptions {
+export interface NodeCountChangeOptions {
   readonly node: StetConfiguration["node"];
   readonly logger: Logger;
   /** Returns the process of the first node, through which requests go to the cluster. */
@@ -19,18 +19,18 @@ export interface NodeChangeOptions {
 
 type WorkerState = ListedNodeReply["workerState"];
 
-const LOOK_MS = 250;
+const POLL_MS = 250;
 const RETRY_MS = 5_000;
 /**
  * The warning about replicas that have not moved is repeated after this many polls: once a minute.
  */
-const LOOKS_PER_LINE = 240;
+const POLLS_PER_WARNING = 240;
 
 /** Changes the number of nodes of a machine while the nodes are running. */
-export class NodeChange {
-  readonly #options: NodeChangeOptions;
+export class NodeCountChange {
+  readonly #options: NodeCountChangeOptions;
 
-  constructor(options: NodeChangeOptions) {
+  constructor(options: NodeCountChangeOptions) {
     this.#options = options;
   }
 
@@ -39,7 +39,7 @@ export class NodeChange {
    * the machine stops before that is done.
    */
   async keep(indexes: readonly number[]): Promise<boolean> {
-    await this.#insist(() => this.#setStates(indexes, "active"));
+    await this.#retry(() => this.#setStates(indexes, "active"));
     return !this.#options.isStopping();
   }
 
@@ -60,15 +60,15 @@ export class NodeChange {
     const { logger, isStopping } = this.#options;
     const nodes = indexes.map((index) => this.#nameOf(index));
     logger.info("Moving what nodes hold that have no core any more", { nodes });
-    await this.#insist(() => this.#setStates(indexes, "draining"));
-    await this.#insist(() => this.#untilEmpty(indexes));
-    for (const index of indexes) await this.#insist(() => this.#remove(index));
+    await this.#retry(() => this.#setStates(indexes, "draining"));
+    await this.#retry(() => this.#untilEmpty(indexes));
+    for (const index of indexes) await this.#retry(() => this.#remove(index));
     if (!isStopping()) logger.info("Removed the nodes that had no core any more", { nodes });
     return !isStopping();
   }
 
   /** Retries a step until it succeeds or the machine stops. */
-  async #insist(step: () => Promise<void>): Promise<void> {
+  async #retry(step: () => Promise<void>): Promise<void> {
     const { logger, isStopping } = this.#options;
     while (!isStopping()) {
       try {
@@ -92,14 +92,14 @@ export class NodeChange {
 
   async #untilEmpty(indexes: readonly number[]): Promise<void> {
     const { logger, isStopping } = this.#options;
-    for (let looks = 1; !isStopping(); looks++) {
+    for (let polls = 1; !isStopping(); polls++) {
       const nodes = await this.#list(indexes);
       if (nodes.every(({ replicas, leaders = 0 }) => replicas + leaders === 0)) return;
-      if (looks % LOOKS_PER_LINE === 0) {
+      if (polls % POLLS_PER_WARNING === 0) {
         const text = "Nodes without a core keep replicas: unfreeze those with a frozen placement";
         logger.warn(text, { replicas: nodes.reduce((sum, node) => sum + node.replicas, 0) });
       }
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
     }
   }
 

@@ -1,12 +1,12 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import process from "node:process";
 import type { OperatorReplies } from "#cluster";
-import type { WorkerPlace } from "./worker.ts";
+import type { WorkerAssignment } from "./worker.ts";
 
 type Service = keyof OperatorReplies;
 
 /** An IPC message from the parent process to a node. */
-type Order =
+type ParentMessage =
   | { readonly kind: "stop" }
   | {
       readonly kind: "question";
@@ -16,13 +16,13 @@ type Order =
     };
 
 /** An IPC message from a node to the parent process. */
-type News =
+type ChildMessage =
   | { readonly kind: "ready" }
   | { readonly kind: "answer"; readonly id: number; readonly reply: unknown }
   | { readonly kind: "failure"; readonly id: number; readonly reason: string };
 
 /** The exit status of a node's process. */
-export interface WorkerEnd {
+export interface WorkerExit {
   readonly exitCode: number | null;
   readonly signal: string | null;
 }
@@ -33,15 +33,15 @@ const HAS_ENDED = "The node has ended";
 export class WorkerProcess {
   /** Resolves when the node is ready to serve calls. */
   readonly ready: Promise<void>;
-  readonly ended: Promise<WorkerEnd>;
+  readonly ended: Promise<WorkerExit>;
   readonly #child: ChildProcess;
   #wasReady = false;
   #hasEnded = false;
-  readonly #questions = new Map<number, PromiseWithResolvers<unknown>>();
-  #lastQuestion = 0;
+  readonly #pending = new Map<number, PromiseWithResolvers<unknown>>();
+  #lastRequestId = 0;
 
   /** Spawns this program again with the same arguments, plus the worker's own settings. */
-  static start(this: void, worker: WorkerPlace): WorkerProcess {
+  static start(this: void, worker: WorkerAssignment): WorkerProcess {
     const [, program = "", ...words] = process.argv;
     const parameters = [...process.execArgv, program, ...words, "--machine-part"];
     const child = spawn(process.execPath, [...parameters, JSON.stringify(worker)], {
@@ -56,22 +56,22 @@ export class WorkerProcess {
   constructor(child: ChildProcess) {
     this.#child = child;
     const ready = Promise.withResolvers<void>();
-    const ended = Promise.withResolvers<WorkerEnd>();
+    const ended = Promise.withResolvers<WorkerExit>();
     this.ready = ready.promise;
     this.ended = ended.promise;
-    child.on("message", (news: News) => {
-      if (news.kind === "ready") {
+    child.on("message", (message: ChildMessage) => {
+      if (message.kind === "ready") {
         this.#wasReady = true;
         return ready.resolve();
       }
-      const question = this.#questions.get(news.id);
-      this.#questions.delete(news.id);
-      if (news.kind === "answer") question?.resolve(news.reply);
-      else question?.reject(new Error(news.reason));
+      const pending = this.#pending.get(message.id);
+      this.#pending.delete(message.id);
+      if (message.kind === "answer") pending?.resolve(message.reply);
+      else pending?.reject(new Error(message.reason));
     });
     const end = (exitCode: number | null, signal: string | null) => {
       this.#hasEnded = true;
-      for (const { reject } of this.#questions.values()) reject(new Error(HAS_ENDED));
+      for (const { reject } of this.#pending.values()) reject(new Error(HAS_ENDED));
       ended.resolve({ exitCode, signal });
     };
     child.on("exit", end);
@@ -94,34 +94,34 @@ export class WorkerProcess {
   async ask<S extends Service>(service: S, request: object = {}): Promise<OperatorReplies[S]> {
     await Promise.race([this.ready, this.ended]);
     if (this.#hasEnded || !this.#child.connected) throw new Error(HAS_ENDED);
-    const question = Promise.withResolvers<unknown>();
-    const id = ++this.#lastQuestion;
-    this.#questions.set(id, question);
+    const pending = Promise.withResolvers<unknown>();
+    const id = ++this.#lastRequestId;
+    this.#pending.set(id, pending);
     this.#send({ kind: "question", id, service, request });
-    return (await question.promise) as OperatorReplies[S];
+    return (await pending.promise) as OperatorReplies[S];
   }
 
-  #send(order: Order): void {
+  #send(order: ParentMessage): void {
     // Send errors are ignored: a child that has just exited needs no message.
     if (this.#child.connected) this.#child.send(order, () => undefined);
   }
 }
 
 /** Sends an operator request to the cluster, as the CLI does. */
-export type AskCluster = (service: Service, request: object) => Promise<unknown>;
+export type CallCluster = (service: Service, request: object) => Promise<unknown>;
 
 /** A child process's link to the parent process: the counterpart of `WorkerProcess`. */
 export class MachineLink {
   /** Resolves when this node is to stop gracefully. */
   readonly stopped: Promise<void>;
-  #ask: AskCluster | undefined;
+  #ask: CallCluster | undefined;
 
   /** Makes this process exit with its parent, since no other process could stop or replace it. */
   constructor() {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.stopped = promise;
     process.on("disconnect", () => process.exit(1));
-    process.on("message", (order: Order) => {
+    process.on("message", (order: ParentMessage) => {
       if (order.kind === "stop") resolve();
       else void this.#answer(order);
     });
@@ -135,21 +135,25 @@ export class MachineLink {
   /**
    * Reports to the parent that the node is ready. From then on, `ask` serves the parent's requests.
    */
-  open(ask: AskCluster): void {
+  open(ask: CallCluster): void {
     this.#ask = ask;
-    this.#tell({ kind: "ready" });
+    this.#sendToParent({ kind: "ready" });
   }
 
-  async #answer({ id, service, request }: Extract<Order, { kind: "question" }>): Promise<void> {
+  async #answer({
+    id,
+    service,
+    request,
+  }: Extract<ParentMessage, { kind: "question" }>): Promise<void> {
     try {
-      this.#tell({ kind: "answer", id, reply: await this.#ask?.(service, request) });
+      this.#sendToParent({ kind: "answer", id, reply: await this.#ask?.(service, request) });
     } catch (error) {
-      this.#tell({ kind: "failure", id, reason: (error as Error).message });
+      this.#sendToParent({ kind: "failure", id, reason: (error as Error).message });
     }
   }
 
-  #tell(news: News): void {
+  #sendToParent(message: ChildMessage): void {
     // Send errors are ignored: if the parent has just died, `disconnect` ends this process shortly.
-    process.send?.(news, () => undefined);
+    process.send?.(message, () => undefined);
   }
 }

@@ -4,7 +4,7 @@ import type { StetConfiguration } from "#platform/config/index";
 import { urlOf } from "#platform/listener/port";
 
 /** The index and ports of one of the nodes that a machine runs, each in a separate process. */
-export interface WorkerPlace {
+export interface WorkerAssignment {
   /** Starts at 1. The first node has the configured name, folder and ports. */
   readonly index: number;
   /** The number of nodes that the machine starts. */
@@ -35,7 +35,7 @@ export function workerFolderOf(
 /** Derives the configuration of one node from the configuration of its machine. */
 export function configureWorker(
   configuration: StetConfiguration,
-  { index, count, ingressPort, streamsPort = 0, nodePort }: WorkerPlace,
+  { index, count, ingressPort, streamsPort = 0, nodePort }: WorkerAssignment,
 ): StetConfiguration {
   const { node, ingress, admin, invoker, snapshots, streams } = configuration;
   const { sharesPorts } = operatingSystem;

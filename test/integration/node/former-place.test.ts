@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { loadWithFormerPlace } from "#node/former-place";
+import { loadWithFormerLocation } from "#node/former-place";
 
 let root: string;
 
@@ -22,7 +22,7 @@ function leaveData(base: string, fields: object = {}): void {
 
 function start(environment: Readonly<Record<string, string>>, hasImage = true) {
   const image = hasImage ? { STET_PRESET_BASE_DIR: join(root, "preset") } : {};
-  const { configuration, former } = loadWithFormerPlace({
+  const { configuration, former } = loadWithFormerLocation({
     environment: { ...image, ...environment },
     defaults: { "cluster-name": "stet" },
     hostName: "pod-0",

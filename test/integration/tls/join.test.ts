@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { systemClock } from "#cluster";
 import { ServerError } from "#core/errors/index";
-import { answerJoin } from "#node/ports/join-page";
+import { handleJoin } from "#node/ports/join-page";
 import { AccessFolder } from "#security/ca/access-folder";
 import { CertificateAuthority, type NodeJoinRequest } from "#security/ca/authority";
 import { joinWithToken } from "#security/ca/join-cluster";
@@ -47,7 +47,7 @@ beforeEach(async () => {
   };
   const connection = { port: "node", localPort: 1, remoteAddress: "127.0.0.1" } as const;
   server = createServer(own, (request, response) => {
-    void answerJoin(admit, request, response, connection);
+    void handleJoin(admit, request, response, connection);
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
 });

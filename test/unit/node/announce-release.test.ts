@@ -13,7 +13,7 @@ test("a repeated event has its first id, and another decision after a restore ha
   };
   const ids: string[] = [];
   const parts = {
-    events: { readBook: () => book },
+    events: { readEventRules: () => book },
     host: { request: (id: string) => ids.push(id) },
   };
   const announce = (to: "promoted" | "rolled-back", nowMs: number) => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { Condition } from "#base/conditions";
-import { type HealthSources, isFit, readHealth } from "#node/health/health";
+import { type HealthSources, isNodeFit, readHealth } from "#node/health/health";
 
 const CONDITION: Condition = {
   code: "STOPPED_BY_DEFECT",
@@ -43,14 +43,14 @@ describe("the health of a node", () => {
       partition_table_version: 7,
       problems: [],
     });
-    expect(isFit(healthOf([]))).toBe(true);
+    expect(isNodeFit(healthOf([]))).toBe(true);
   });
 
   test("is that of a start until clients are served", () => {
     const health = healthOf([], { isStarting: true });
 
     expect(health).toMatchObject({ status: "StartingUp", admin_status: "StartingUp" });
-    expect(isFit(health)).toBe(false);
+    expect(isNodeFit(health)).toBe(false);
   });
 
   test("names the partition that a defect has stopped, and what to do", () => {
@@ -68,7 +68,7 @@ describe("the health of a node", () => {
         since: "1970-01-01T00:00:00.000Z",
       },
     ]);
-    expect(isFit(health)).toBe(false);
+    expect(isNodeFit(health)).toBe(false);
   });
 
   test("tells the metadata group apart, and a full disk", () => {
@@ -87,13 +87,13 @@ describe("the health of a node", () => {
   });
 
   test("is good enough for probes while the node only waits for others", () => {
-    expect(isFit(healthOf([{ code: "PARTITION_WITHOUT_LEADER" }]))).toBe(true);
+    expect(isNodeFit(healthOf([{ code: "PARTITION_WITHOUT_LEADER" }]))).toBe(true);
   });
 
   test("says that the node stops", () => {
     const health = healthOf([], { isStopping: true });
 
     expect(health.status).toBe("ShuttingDown");
-    expect(isFit(health)).toBe(false);
+    expect(isNodeFit(health)).toBe(false);
   });
 });

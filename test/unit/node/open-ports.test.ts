@@ -3,10 +3,10 @@ import { NOOP_CONDITIONS } from "#base/conditions";
 import type { NodeOptions } from "#node/options";
 import {
   findOpenPorts,
+  protectionOptionsOf,
   refuseOpenPorts,
   reportOpenIngress,
   reportOpenPorts,
-  stanceOf,
 } from "#node/ports/open-ports";
 import { loadConfiguration } from "#platform/config/index";
 
@@ -87,14 +87,17 @@ test("require-protection takes the defaults of --production", () => {
   const { tls, ...others } = configure({}, true, true);
 
   expect(required).toEqual({ ...others, tls: { ...tls, isProtectionRequired: true } });
-  expect(stanceOf(required, false).isProduction).toBe(true);
+  expect(protectionOptionsOf(required, false).isProduction).toBe(true);
 });
 
 test("--production refuses no node, and closes a node with a certificate as it always has", () => {
   const [open, closed] = [configure({}), configure({}, true)];
 
-  expect([refuseOpenPorts(open), stanceOf(open, true).isProduction]).toEqual([undefined, false]);
-  expect(stanceOf(closed, true).isProduction).toBe(true);
+  expect([refuseOpenPorts(open), protectionOptionsOf(open, true).isProduction]).toEqual([
+    undefined,
+    false,
+  ]);
+  expect(protectionOptionsOf(closed, true).isProduction).toBe(true);
   expect(closed.tls).toMatchObject({ mode: "require", requiresCertificate: true });
   expect(closed.admin.requiresTls).toBe(true);
   expect(open.invoker.forbiddenAddresses).toEqual(closed.invoker.forbiddenAddresses);

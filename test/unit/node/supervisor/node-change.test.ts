@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { NodeChange } from "#node/supervisor/node-change";
+import { NodeCountChange } from "#node/supervisor/node-change";
 import { silentLogger } from "../../../integration/cluster/log-store/log-harness.ts";
 
 interface Member {
@@ -60,9 +60,9 @@ async function ask(service: string, request: Partial<Member> = {}): Promise<unkn
   }
 }
 
-function change(): NodeChange {
+function change(): NodeCountChange {
   const node = { baseFolder: folder, folderName: "box", nodeName: "box" };
-  return new NodeChange({
+  return new NodeCountChange({
     node: node as never,
     logger: silentLogger,
     first: () => ({ ask }) as never,
