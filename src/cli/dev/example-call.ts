@@ -1,5 +1,5 @@
 /** Builds an example `curl` command that the user can copy. */
-import type { Service } from "#libraries/endpoint/registration";
+import type { RegisteredServiceInfo } from "#libraries/endpoint/registration";
 
 /** Maximum depth of nested objects in an example input. */
 const DEPTH_MAX = 4;
@@ -16,7 +16,10 @@ interface JsonSchema {
  * Returns a `curl` command that calls the first handler of a service, or undefined if there is no
  * handler.
  */
-export function exampleCall(ingress: string, services: readonly Service[]): string | undefined {
+export function exampleCall(
+  ingress: string,
+  services: readonly RegisteredServiceInfo[],
+): string | undefined {
   const service = services.find(({ ty }) => ty === "Service") ?? services[0];
   const [handler] = service?.handlers ?? [];
   if (service === undefined || handler === undefined) return undefined;

@@ -7,9 +7,9 @@ import { LocalHandlers } from "#libraries/endpoint/local-handlers";
 import {
   findRegistered,
   listServices,
+  printMetadataEffects,
+  type RegisteredServiceInfo,
   register,
-  type Service,
-  tellOfMetadata,
 } from "#libraries/endpoint/registration";
 import { checkWaitingCalls } from "./check-waiting.ts";
 
@@ -29,7 +29,7 @@ export interface RegisteredServiceOptions {
   /** Called when the service starts to respond, for the first time or after it was down. */
   readonly onThere: () => void;
   /** Called once, with the services of the first registration. */
-  readonly onFirst: (services: readonly Service[]) => void;
+  readonly onFirst: (services: readonly RegisteredServiceInfo[]) => void;
 }
 
 /** A client that probes the handlers over one HTTP version. */
@@ -81,7 +81,7 @@ export class RegisteredService {
 
   /** True if any server responds at the address, even one without handlers. */
   get isThere(): boolean {
-    return this.#candidates.some(({ handlers }) => handlers.areThere);
+    return this.#candidates.some(({ handlers }) => handlers.areAvailable);
   }
 
   /**
@@ -130,7 +130,7 @@ export class RegisteredService {
       if (this.isThere && !this.#wasThere) onThere();
       this.#wasThere = this.isThere;
       const { usesHttp1, handlers } = (await this.#choose()) ?? {};
-      if (handlers?.areThere !== true || handlers.served === undefined) return;
+      if (handlers?.areAvailable !== true || handlers.served === undefined) return;
       const served = JSON.stringify([usesHttp1, ...handlers.served]);
       if (served !== this.#registered || this.#isMissed) {
         const lines = await checkWaitingCalls({ ...this.#options, usesHttp1: usesHttp1 === true });
@@ -169,7 +169,7 @@ export class RegisteredService {
    * Returns the services that an earlier start registered, if they are unchanged and still
    * registered.
    */
-  async #findKnown(digest: string): Promise<readonly Service[]> {
+  async #findKnown(digest: string): Promise<readonly RegisteredServiceInfo[]> {
     try {
       if (readFileSync(this.#options.noteFile, "utf8") !== digest) return [];
       return await findRegistered(this.#options);
@@ -221,7 +221,7 @@ export class RegisteredService {
     this.#registered = served;
     this.#note(digest);
     print(`Registered ${uri}: ${listServices(result.services)}`);
-    tellOfMetadata(result.services, this.#options);
+    printMetadataEffects(result.services, this.#options);
     if (isFirst) onFirst(result.services);
     await this.#retryCalls();
   }

@@ -26,7 +26,7 @@ const FINAL_FOR_APPEND = [400, 413];
 /** A refusal that every further run of the step would get as well. */
 export class FinalRefusal extends Error {}
 
-interface Answer {
+interface HttpResult {
   /** The HTTP status, or 0 if no response arrived. */
   readonly status: number;
   readonly text: string;
@@ -126,7 +126,7 @@ export class DraftWriter {
    * Sends a batch, with retries. The producer headers let Stet deduplicate a batch whose response
    * was lost.
    */
-  async #deliver(body: string): Promise<Answer> {
+  async #deliver(body: string): Promise<HttpResult> {
     const sequence = `${this.#sequence}`;
     const headers = { "producer-id": "step", "producer-epoch": "0", "producer-seq": sequence };
     for (let retries = 0; ; retries++) {
@@ -137,7 +137,7 @@ export class DraftWriter {
     }
   }
 
-  async #post(path: string, body: string, headers = {}): Promise<Answer> {
+  async #post(path: string, body: string, headers = {}): Promise<HttpResult> {
     const late = new AbortController();
     const timer = systemScheduler.after(REQUEST_MS_MAX, () =>
       late.abort(new Error(`no answer in ${REQUEST_MS_MAX / 1_000} s`)),
@@ -163,7 +163,7 @@ export class DraftWriter {
    * can fix a wrong address or a proxy. Other servers' responses are not quoted, since they may
    * echo the path with its token.
    */
-  #failureOf(answer: Answer, finalStatuses: readonly number[]): Error {
+  #failureOf(answer: HttpResult, finalStatuses: readonly number[]): Error {
     const { status, text } = answer;
     if (status === 0) return new Error(`The step cannot reach Stet at ${this.#url}: ${text}`);
     const { source, message } = membersOf(answer);
@@ -175,7 +175,7 @@ export class DraftWriter {
   }
 }
 
-function membersOf({ text }: Answer): Readonly<Record<string, unknown>> {
+function membersOf({ text }: HttpResult): Readonly<Record<string, unknown>> {
   try {
     return Object(JSON.parse(text));
   } catch {

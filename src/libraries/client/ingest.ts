@@ -139,7 +139,7 @@ class Sender {
   async read(): Promise<void> {
     try {
       for await (const record of this.#options.records) {
-        await this.#roomFor(record);
+        await this.#waitForCapacity(record);
         this.#take(record);
       }
       this.#isRead = true;
@@ -150,7 +150,7 @@ class Sender {
     }
   }
 
-  async #roomFor({ offset }: IngestRecord): Promise<void> {
+  async #waitForCapacity({ offset }: IngestRecord): Promise<void> {
     if (!Number.isSafeInteger(offset) || offset < 0) {
       throw new RangeError(`offset ${offset} is no whole number from 0`);
     }
@@ -193,7 +193,7 @@ class Sender {
       const before = this.#unconfirmed[0]?.offset;
       const error = await this.#send(addresses[attempt % addresses.length] ?? "");
       signal.throwIfAborted();
-      if (error !== undefined) this.#judge(error);
+      if (error !== undefined) this.#handleError(error);
       signal.throwIfAborted();
       const hasMoved = this.#unconfirmed[0]?.offset !== before;
       retries = hasMoved ? 0 : retries + 1;
@@ -203,7 +203,7 @@ class Sender {
   }
 
   /** Handles a stream's error: fails the ingestion unless reconnecting can help. */
-  #judge(error: ServiceError): void {
+  #handleError(error: ServiceError): void {
     try {
       if (FINAL.includes(error.code)) throw error;
       if (isTooLarge(error)) this.#refuseLargest();

@@ -119,7 +119,7 @@ async function runStep<Message, T>(
       await untilWriterIsKnown(call);
       written = await write();
     }
-    if ("refusal" in written) return await failForGood(context, name, written.refusal);
+    if ("refusal" in written) return await failTerminally(context, name, written.refusal);
   } catch (error) {
     ending.abort(error);
     await call("abandon");
@@ -171,7 +171,7 @@ async function writeDraft<Message, T>(
  * Throws a terminal error. The SDK recognises those by their class, which is not imported here, but
  * creates one when a step has no retries left.
  */
-function failForGood(context: StreamContext, name: string, message: string): Promise<never> {
+function failTerminally(context: StreamContext, name: string, message: string): Promise<never> {
   const fail = () => Promise.reject(new Error(message));
   return context.run<never>(`${name}: refused`, fail, { maxRetryAttempts: 1 });
 }

@@ -19,7 +19,7 @@ const PIECE_MS_MAX = 5_000;
  * follows in *pieces*, each a separate request. If the node accepts no pieces, or they cannot reach
  * it, everything goes over the stream.
  */
-export class AnswerSender {
+export class ResponseSender {
   /** Called when the sender can accept data again, after `send` has returned false. */
   onDrain: () => void = () => undefined;
   readonly #stream: DialInStream;
@@ -27,7 +27,7 @@ export class AnswerSender {
   readonly #over = new AbortController();
   /** The request that currently carries the data: the stream or a piece. */
   #request: DialInStream;
-  #roomBytes = REQUEST_BYTES_MAX;
+  #remainingBytes = REQUEST_BYTES_MAX;
   #takesPieces = false;
   #pieceEnd: NodeJS.Timeout | undefined;
   /**
@@ -64,10 +64,10 @@ export class AnswerSender {
    * called.
    */
   send(data: Uint8Array): boolean {
-    const isFull = this.#takesPieces && data.length + FRAME_BYTES > this.#roomBytes;
+    const isFull = this.#takesPieces && data.length + FRAME_BYTES > this.#remainingBytes;
     if (!isFull && !this.#isOpening) return this.#write(data);
     this.#waiting.add(data);
-    if (!this.#isOpening) void this.#goOn();
+    if (!this.#isOpening) void this.#sendBuffered();
     this.#needsDrain ||= this.#waiting.byteCount > WAITING_BYTES_MAX;
     return !this.#needsDrain;
   }
@@ -89,14 +89,14 @@ export class AnswerSender {
   }
 
   #write(data: Uint8Array): boolean {
-    this.#roomBytes -= data.length + FRAME_BYTES;
+    this.#remainingBytes -= data.length + FRAME_BYTES;
     if (this.#request.write({ data })) return true;
     this.#request.once("drain", () => this.onDrain());
     return false;
   }
 
   /** Opens pieces until all buffered data is sent. */
-  async #goOn(): Promise<void> {
+  async #sendBuffered(): Promise<void> {
     const { signal } = this.#over;
     this.#isOpening = true;
     while (this.#waiting.byteCount > 0) {
@@ -107,7 +107,7 @@ export class AnswerSender {
       if (piece === undefined) this.#takesPieces = false;
       else this.#beginPiece(piece);
       const bytes = this.#waiting.take();
-      const length = this.#takesPieces ? this.#roomBytes - FRAME_BYTES : bytes.length;
+      const length = this.#takesPieces ? this.#remainingBytes - FRAME_BYTES : bytes.length;
       if (length < bytes.length) this.#waiting.add(bytes.subarray(length));
       if (!this.#write(bytes.subarray(0, length))) this.#needsDrain = false;
     }
@@ -121,7 +121,7 @@ export class AnswerSender {
     this.#stream.write({ piece: number });
     this.#request = request;
     this.#isRead = isRead;
-    this.#roomBytes = REQUEST_BYTES_MAX;
+    this.#remainingBytes = REQUEST_BYTES_MAX;
     this.#pieceEnd = setTimeout(() => this.#endPiece(), PIECE_MS_MAX);
   }
 
@@ -134,6 +134,6 @@ export class AnswerSender {
     request.write({ isEnd: true });
     request.end();
     this.#request = this.#stream;
-    this.#roomBytes = 0;
+    this.#remainingBytes = 0;
   }
 }

@@ -5,12 +5,12 @@ import type { KnownNode } from "#runtime/invoker/index";
 import type { LinkOptions } from "./link-options.ts";
 import type { LocalHandlers } from "./local-handlers.ts";
 import { NodeLink } from "./node-link.ts";
-import { type NodeWay, wayAdvertisedAs } from "./node-way.ts";
+import { type NodeRoute, routeToAdvertised } from "./node-way.ts";
 
 /**
  * The reason for a link:
  * - `given`: the user configured its address.
- * - `told`: a node advertised its address.
+ * - `advertised`: a node advertised its address.
  * - `search`: it is another connection through a load balancer, which may reach a missing node.
  * - `room`: it adds capacity, since all streams of the other links are busy.
  */
@@ -33,11 +33,11 @@ interface Member extends KnownNode {
   readonly cluster: string;
 }
 
-const LOOK_MS = 1_000;
+const RECONCILE_MS = 1_000;
 /** The user is warned about a node that has not been reached for this long. */
-const PATIENCE_MS = 10_000;
+const WARN_AFTER_MS = 10_000;
 /** The longer warning delay for a node that is starting, or while quick searches remain. */
-const LONG_PATIENCE_MS = 60_000;
+const WARN_AFTER_MS_LONG = 60_000;
 /**
  * The delay before searching for a node, since a newly started node soon advertises its address.
  */
@@ -48,8 +48,8 @@ const SEARCH_AFTER_MS = 2_000;
  */
 const QUICK_SEARCHES_PER_NODE = 8;
 const SEARCH_BACKOFF = { firstMs: 500, maxMs: 60_000 };
-const ROOM_LINKS_MAX = 32;
-const ROOM_KEPT_MS = 30_000;
+const OVERFLOW_LINKS_MAX = 32;
+const OVERFLOW_IDLE_MS = 30_000;
 
 /**
  * Maintains links to the configured addresses, and to all nodes that those nodes report.
@@ -68,7 +68,7 @@ export class ClusterLinks {
    * address.
    */
   readonly #missing = new Map<string, number>();
-  readonly #looks: NodeJS.Timeout;
+  readonly #reconcileTimer: NodeJS.Timeout;
   #quickSearchesLeft = 0;
   #searchRetries = 0;
   #nextSearchAtMs = 0;
@@ -78,9 +78,9 @@ export class ClusterLinks {
     this.#options = options;
     this.#handlers = handlers;
     handlers.onChange(() => {
-      for (const link of this.#links()) link.offer(handlers.areThere);
+      for (const link of this.#links()) link.offer(handlers.areAvailable);
     });
-    this.#looks = setInterval(() => this.#look(), LOOK_MS);
+    this.#reconcileTimer = setInterval(() => this.#reconcile(), RECONCILE_MS);
   }
 
   /** True while at least one node is reached. */
@@ -97,18 +97,18 @@ export class ClusterLinks {
    * Sets the configured addresses. A link to a removed address is dropped once it has no
    * connection.
    */
-  setGiven(ways: readonly NodeWay[]): void {
-    const labels = new Set(ways.map(({ label }) => label));
+  setGiven(routes: readonly NodeRoute[]): void {
+    const labels = new Set(routes.map(({ label }) => label));
     for (const { link, label } of this.#of("given")) {
       if (!labels.delete(label) && link.known === undefined) this.#drop(link);
     }
-    for (const way of ways) {
-      if (labels.has(way.label)) this.#add(way, { purpose: "given", label: way.label });
+    for (const route of routes) {
+      if (labels.has(route.label)) this.#add(route, { purpose: "given", label: route.label });
     }
   }
 
   close(): void {
-    clearInterval(this.#looks);
+    clearInterval(this.#reconcileTimer);
     for (const link of this.#links()) link.close();
     this.#held.clear();
   }
@@ -121,12 +121,16 @@ export class ClusterLinks {
     return [...this.#held.values()].filter((held) => held.purpose === purpose);
   }
 
-  #add(way: NodeWay, about: Pick<Held, "purpose" | "label" | "ingress">, cluster?: string): void {
+  #add(
+    route: NodeRoute,
+    about: Pick<Held, "purpose" | "label" | "ingress">,
+    cluster?: string,
+  ): void {
     const onChange = (link: NodeLink): void => this.#note(link);
-    const keeper = { cluster, onChange };
-    const link = new NodeLink(way, this.#handlers, this.#options, keeper);
+    const owner = { cluster, onChange };
+    const link = new NodeLink(route, this.#handlers, this.#options, owner);
     this.#held.set(link, { link, ...about, wasConnected: false, usedAtMs: performance.now() });
-    if (this.#options.secret !== undefined && way.tlsHost === undefined && !way.isLocal) {
+    if (this.#options.secret !== undefined && route.tlsHost === undefined && !route.isLocal) {
       this.#options.onWarning(
         "The secret is sent without TLS: others on the network can read it, and the calls. Write " +
           "https:// where a proxy with TLS stands before the nodes",
@@ -143,18 +147,19 @@ export class ClusterLinks {
     const held = this.#held.get(link);
     if (held === undefined) return;
     const { purpose, label, wasConnected } = held;
-    const isNews = purpose === "given" || (purpose === "told" && (wasConnected || link.known));
-    if (isNews) this.#options.onChange(label, link.problem);
+    const shouldReport =
+      purpose === "given" || (purpose === "told" && (wasConnected || link.known));
+    if (shouldReport) this.#options.onChange(label, link.problem);
     held.wasConnected ||= link.known !== undefined;
-    this.#look();
+    this.#reconcile();
   }
 
   // --- reconciling links with the cluster's members ----------------------------------------------
 
-  #look(): void {
-    if (!this.isConnected || !this.isSettled || !this.#handlers.areThere) return;
+  #reconcile(): void {
+    if (!this.isConnected || !this.isSettled || !this.#handlers.areAvailable) return;
     const members = this.#members();
-    this.#leave(members);
+    this.#dropRedundant(members);
     const reached = this.#reached();
     const missing = [...members].filter(([key]) => !reached.has(key));
     const missingKeys = missing.map(([key, { ingress }]) => `${key} ${ingress}`);
@@ -164,9 +169,9 @@ export class ClusterLinks {
       const missingMs = performance.now() - sinceMs;
       this.#reach(member, missingMs > SEARCH_AFTER_MS);
       const mayBeFound = member.ingress === "" || this.#quickSearchesLeft > 0;
-      if (missingMs > (mayBeFound ? LONG_PATIENCE_MS : PATIENCE_MS)) this.#warn(member);
+      if (missingMs > (mayBeFound ? WARN_AFTER_MS_LONG : WARN_AFTER_MS)) this.#warn(member);
     }
-    this.#makeRoom();
+    this.#addOverflowLinks();
   }
 
   /** Returns the union of the nodes that the reached nodes report. */
@@ -196,7 +201,7 @@ export class ClusterLinks {
   }
 
   /** Closes links that are unused, that reach no node, or whose node another link reaches. */
-  #leave(members: ReadonlyMap<string, Member>): void {
+  #dropRedundant(members: ReadonlyMap<string, Member>): void {
     const addresses = new Set([...members.values()].map(({ ingress }) => ingress));
     const now = performance.now();
     for (const held of this.#held.values()) {
@@ -204,7 +209,7 @@ export class ClusterLinks {
       if (link.isBusy) held.usedAtMs = now;
       if (purpose === "given" || !link.isSettled) continue;
       if (purpose === "room") {
-        if (now - usedAtMs > ROOM_KEPT_MS || link.known === undefined) this.#drop(link);
+        if (now - usedAtMs > OVERFLOW_IDLE_MS || link.known === undefined) this.#drop(link);
         continue;
       }
       const isLost = link.known === undefined && (purpose === "search" || !addresses.has(ingress));
@@ -224,12 +229,12 @@ export class ClusterLinks {
    * Connects to a node's advertised address. If that fails, searches through the working addresses.
    */
   #reach({ nodeId, ingress, cluster }: Member, maySearch: boolean): void {
-    const told = this.#of("told").find((held) => held.ingress === ingress);
-    const way = wayAdvertisedAs(ingress, this.#options.proxies);
-    if (told === undefined && way !== undefined && this.#mayFollow(way)) {
-      const label = `N${nodeId} at ${way.label}`;
-      this.#add(way, { purpose: "told", label, ingress }, cluster);
-    } else if (maySearch && (told === undefined || told.link.isSettled)) {
+    const advertised = this.#of("told").find((held) => held.ingress === ingress);
+    const route = routeToAdvertised(ingress, this.#options.proxies);
+    if (advertised === undefined && route !== undefined && this.#mayFollow(route)) {
+      const label = `N${nodeId} at ${route.label}`;
+      this.#add(route, { purpose: "told", label, ingress }, cluster);
+    } else if (maySearch && (advertised === undefined || advertised.link.isSettled)) {
       this.#search(cluster);
     }
   }
@@ -238,10 +243,10 @@ export class ClusterLinks {
    * Returns whether an advertised address is safe to use. It may be a loopback address, or lack
    * TLS, only if a configured address does too.
    */
-  #mayFollow({ isLocal, tlsHost }: NodeWay): boolean {
-    const given = this.#of("given").map(({ link }) => link.way);
-    if (isLocal && !given.some((way) => way.isLocal)) return false;
-    return tlsHost !== undefined || given.some((way) => way.tlsHost === undefined);
+  #mayFollow({ isLocal, tlsHost }: NodeRoute): boolean {
+    const given = this.#of("given").map(({ link }) => link.route);
+    if (isLocal && !given.some((route) => route.isLocal)) return false;
+    return tlsHost !== undefined || given.some((route) => route.tlsHost === undefined);
   }
 
   /**
@@ -252,32 +257,36 @@ export class ClusterLinks {
     const now = performance.now();
     const isSearching = this.#of("search").some(({ link }) => !link.isSettled);
     if (isSearching || now < this.#nextSearchAtMs) return;
-    const ways = this.#links().filter(({ known }) => known?.cluster === cluster);
-    const way = ways[this.#searchCount % ways.length]?.way;
-    if (way === undefined) return;
+    const routes = this.#links().filter(({ known }) => known?.cluster === cluster);
+    const route = routes[this.#searchCount % routes.length]?.route;
+    if (route === undefined) return;
     this.#searchCount += 1;
     if (this.#quickSearchesLeft > 0) this.#quickSearchesLeft -= 1;
     else this.#nextSearchAtMs = now + backoffMs(SEARCH_BACKOFF, this.#searchRetries++);
-    this.#add(way, { purpose: "search", label: way.label }, cluster);
+    this.#add(route, { purpose: "search", label: route.label }, cluster);
   }
 
   #noteFound(held: Held): void {
     const { link } = held;
     // Reset the backoff, since another missing node may soon be behind the same load balancer.
     this.#searchRetries = 0;
-    held.label = `N${link.nodeIds.join(", N")} through ${link.way.label}`;
+    held.label = `N${link.nodeIds.join(", N")} through ${link.route.label}`;
     this.#options.onChange(held.label, undefined);
   }
 
   /** Opens one more connection to each address whose streams are all busy. */
-  #makeRoom(): void {
-    const rooms = this.#of("room");
-    if (rooms.length >= ROOM_LINKS_MAX || rooms.some(({ link }) => !link.isSettled)) return;
-    const byWay = Map.groupBy(this.#links(), ({ way }) => way.target);
-    for (const links of byWay.values()) {
+  #addOverflowLinks(): void {
+    const overflowLinks = this.#of("room");
+    if (
+      overflowLinks.length >= OVERFLOW_LINKS_MAX ||
+      overflowLinks.some(({ link }) => !link.isSettled)
+    )
+      return;
+    const byRoute = Map.groupBy(this.#links(), ({ route }) => route.target);
+    for (const links of byRoute.values()) {
       const [first] = links;
       if (first?.known === undefined || !links.every(({ isFull }) => isFull)) continue;
-      this.#add(first.way, { purpose: "room", label: first.way.label }, first.known.cluster);
+      this.#add(first.route, { purpose: "room", label: first.route.label }, first.known.cluster);
     }
   }
 
@@ -294,8 +303,8 @@ export class ClusterLinks {
   }
 
   #warn({ nodeId, ingress }: Member): void {
-    const told = this.#of("told").find((held) => held.ingress === ingress);
-    const reason = told?.link.problem ?? "that is of use inside the cluster only";
+    const advertised = this.#of("told").find((held) => held.ingress === ingress);
+    const reason = advertised?.link.problem ?? "that is of use inside the cluster only";
     const why =
       ingress === ""
         ? "it does not tell where its ingress is"

@@ -5,11 +5,11 @@ import type { LocalHandlers } from "./local-handlers.ts";
 import {
   compareHandlers,
   listServices,
-  type Registered,
+  printMetadataEffects,
+  type RegisteredServiceInfo,
   type RegistrationResult,
   register,
-  type Service,
-  tellOfMetadata,
+  type SuccessfulRegistration,
 } from "./registration.ts";
 import {
   CANARY_METADATA,
@@ -34,10 +34,10 @@ export interface RegistrarOptions extends AdminOptions {
   readonly warn: (line: string) => void;
 }
 
-type Handlers = Pick<LocalHandlers, "areThere" | "served" | "onChange">;
+type Handlers = Pick<LocalHandlers, "areAvailable" | "served" | "onChange">;
 
 /** The delay before a registration is retried. */
-const AGAIN_MS = 2_000;
+const RETRY_MS = 2_000;
 /**
  * The most registration attempts while other processes with this name respond instead of this
  * process.
@@ -171,7 +171,7 @@ export class ConnectRegistrar {
   }
 
   /** Completes a first registration without a share, so that it matches the local handlers. */
-  async #completeFirst(result: Registered): Promise<AdminFailure | undefined> {
+  async #completeFirst(result: SuccessfulRegistration): Promise<AdminFailure | undefined> {
     const { name, print, warn } = this.#options;
     const { missing, added } = compareHandlers(result.services, this.#handlers.served);
     if (!result.isNew && missing.length > 0) {
@@ -187,14 +187,14 @@ export class ConnectRegistrar {
           ? `Registered ${listServices(own.services)}`
           : `"${name}" was registered before; if options of its services have changed, add --force`,
       );
-      tellOfMetadata(own.services, this.#options);
+      printMetadataEffects(own.services, this.#options);
     } else if (!("reason" in own)) this.#rejoin(own);
     else if (!result.isNew && own !== OTHERS_DIFFER) return own;
     else warn(`The handlers serve, and could not be registered: ${own.reason}`);
     return undefined;
   }
 
-  #reportRelease({ isNew, services, release }: Registered): AdminFailure | undefined {
+  #reportRelease({ isNew, services, release }: SuccessfulRegistration): AdminFailure | undefined {
     const { name, print, warn } = this.#options;
     if (release === undefined) {
       const reason =
@@ -206,7 +206,7 @@ export class ConnectRegistrar {
     for (const note of release.notes) warn(note);
     const isRunning = release.state === "running";
     // Until the promotion, the metadata of the old side is in force.
-    tellOfMetadata(services, { print: isRunning ? () => {} : print, warn });
+    printMetadataEffects(services, { print: isRunning ? () => {} : print, warn });
     if (isRunning) this.#rejoin({ kind: "canary", release, services });
     else print(`No other deployment has the services of "${name}", so it takes all new calls`);
     return undefined;
@@ -226,7 +226,7 @@ export class ConnectRegistrar {
     this.#isBusy = true;
     // Loop, since the handlers may change again, the cluster may be down, or a release may be
     // running.
-    while (!signal.aborted && this.#handlers.areThere && this.#handlers.served !== undefined) {
+    while (!signal.aborted && this.#handlers.areAvailable && this.#handlers.served !== undefined) {
       const served = this.#servedText();
       if (served === this.#settled) break;
       const result = await this.#registerOwn();
@@ -246,7 +246,7 @@ export class ConnectRegistrar {
     const { name, print, warn } = this.#options;
     if (result.kind === "registered") {
       print(`The handlers have changed. Registered ${listServices(result.services)}`);
-      tellOfMetadata(result.services, this.#options);
+      printMetadataEffects(result.services, this.#options);
     } else if ("reason" in result) {
       warn(`The handlers have changed, and could not be registered anew: ${result.reason}`);
     } else {
@@ -255,7 +255,7 @@ export class ConnectRegistrar {
     }
   }
 
-  #describeEffects(services: readonly Service[]): string {
+  #describeEffects(services: readonly RegisteredServiceInfo[]): string {
     const { missing, added } = compareHandlers(services, this.#handlers.served);
     return [
       ...missing.map(
@@ -282,7 +282,7 @@ export class ConnectRegistrar {
     return OTHERS_DIFFER;
   }
 
-  #differs(services: readonly Service[]): boolean {
+  #differs(services: readonly RegisteredServiceInfo[]): boolean {
     const { missing, added } = compareHandlers(services, this.#handlers.served);
     return missing.length + added.length > 0;
   }
@@ -292,6 +292,6 @@ export class ConnectRegistrar {
   }
 
   async #pause(): Promise<void> {
-    await sleep(AGAIN_MS, undefined, { signal: this.#options.signal }).catch(() => undefined);
+    await sleep(RETRY_MS, undefined, { signal: this.#options.signal }).catch(() => undefined);
   }
 }

@@ -25,12 +25,12 @@ export async function connectHandlers(options: ConnectOptions): Promise<number> 
   let connection: DialIn | undefined;
   const start = async (): Promise<string | undefined> => {
     if (options.release !== undefined) {
-      await whenThere(handlers);
+      await whenAvailable(handlers);
       const refusal = await registrar.checkName();
       if (refusal !== undefined || signal.aborted) return refusal;
     }
     connection = dialIn({ ...options, ...say, handlers });
-    await Promise.all([whenThere(handlers), connection.connected]);
+    await Promise.all([whenAvailable(handlers), connection.connected]);
     return signal.aborted ? undefined : await registrar.start();
   };
   try {
@@ -72,12 +72,12 @@ function sayOnce({ print, warn }: ConnectOptions) {
   };
 }
 
-function whenThere(handlers: LocalHandlers): Promise<void> {
+function whenAvailable(handlers: LocalHandlers): Promise<void> {
   return new Promise((resolve) => {
-    const look = (): void => {
-      if (handlers.areThere) resolve();
+    const check = (): void => {
+      if (handlers.areAvailable) resolve();
     };
-    handlers.onChange(look);
-    look();
+    handlers.onChange(check);
+    check();
   });
 }

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ClusterLinks } from "./cluster-links.ts";
 import type { LinkOptions } from "./link-options.ts";
 import type { LocalHandlers } from "./local-handlers.ts";
-import { findWays } from "./node-way.ts";
+import { resolveRoutes } from "./node-way.ts";
 
 export interface DialInOptions extends LinkOptions {
   readonly handlers: LocalHandlers;
@@ -41,7 +41,7 @@ export function dialIn(options: DialInOptions): DialIn {
   const lookUp = async (): Promise<void> => {
     while (!signal.aborted) {
       const found = await Promise.all(
-        options.nodes.map((url) => findWays(url, options.proxies, options.onChange)),
+        options.nodes.map((url) => resolveRoutes(url, options.proxies, options.onChange)),
       );
       if (!signal.aborted) links.setGiven(found.flat());
       await pause(LOOK_UP_MS);

@@ -1,8 +1,8 @@
 import { status } from "@grpc/grpc-js";
-import type { NodeWay } from "./node-way.ts";
+import type { NodeRoute } from "./node-way.ts";
 
 /** Explains to the user why a node cannot be reached, or does not accept the handlers. */
-export function describeFailure(code: status, details: string, { tlsHost }: NodeWay): string {
+export function describeFailure(code: status, details: string, { tlsHost }: NodeRoute): string {
   // Strip the text that the gRPC library puts around the reason.
   const reason = details
     .replace(/\. Resolution note:.*$/s, "")

@@ -10,7 +10,7 @@ const SILENCE_MS_MIN = 1_000;
  * Calls `onEnd` once, when the process that listens at a URL exits. It detects that by holding an
  * idle connection, which closes with the process. Returns a function that stops watching.
  */
-export function noticeEnd(url: string, onEnd: () => void): () => void {
+export function watchListenerEnd(url: string, onEnd: () => void): () => void {
   const { hostname, port, protocol } = new URL(url);
   const startedMs = performance.now();
   const host = hostname.replace(/^\[|\]$/g, "");

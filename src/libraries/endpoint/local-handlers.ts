@@ -4,14 +4,14 @@ import { DISCOVERY_ACCEPT, DISCOVERY_PATH, parseManifest } from "#core/service-p
 import type { Transport } from "#runtime/invoker/index";
 import { createTransport, deploymentPath, fetchOnce } from "#runtime/invoker/index";
 import type { LinkOptions } from "./link-options.ts";
-import { noticeEnd } from "./listener-end.ts";
+import { watchListenerEnd } from "./listener-end.ts";
 
 /** Maps each `Service.handler` to its part of the manifest, as JSON. */
 export type ServedHandlers = ReadonlyMap<string, string>;
 
 /** The intervals between probes while the handlers respond, and while they do not. */
-const LOOK_MS = 3_000;
-const LOOK_AWAY_MS = 300;
+const PROBE_MS = 3_000;
+const PROBE_UNAVAILABLE_MS = 300;
 const ANSWER_MS_MAX = 10_000;
 const MANIFEST_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -35,11 +35,11 @@ export class LocalHandlers {
   readonly transport: Transport;
   readonly #options: HandlersOptions;
   readonly #listeners = new Set<() => void>();
-  #areThere = false;
+  #areAvailable = false;
   #served: ServedHandlers | undefined;
   #sdk: string | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #isLooking = false;
+  #isProbing = false;
   #isClosed = false;
   #forgetEnd: (() => void) | undefined;
 
@@ -47,11 +47,11 @@ export class LocalHandlers {
     const { endpoint, usesHttp1 } = options;
     this.#options = options;
     this.transport = createTransport({ uri: endpoint, protocol: usesHttp1 ? "http1" : "h2" });
-    void this.#look();
+    void this.#probe();
   }
 
-  get areThere(): boolean {
-    return this.#areThere;
+  get areAvailable(): boolean {
+    return this.#areAvailable;
   }
 
   /**
@@ -79,7 +79,7 @@ export class LocalHandlers {
    */
   noteAway(problem: string): void {
     this.#set(false, this.#served, problem);
-    void this.#look();
+    void this.#probe();
   }
 
   close(): void {
@@ -89,9 +89,9 @@ export class LocalHandlers {
     void this.transport.close();
   }
 
-  async #look(): Promise<void> {
-    if (this.#isLooking || this.#isClosed) return;
-    this.#isLooking = true;
+  async #probe(): Promise<void> {
+    if (this.#isProbing || this.#isClosed) return;
+    this.#isProbing = true;
     clearTimeout(this.#timer);
     try {
       const { status, headers, body } = await fetchOnce(this.transport, {
@@ -109,31 +109,31 @@ export class LocalHandlers {
       // A slow server still counts as available. After a protocol error, a different server has the
       // port.
       const isOther = code === "CONNECT_FAILED" || code === "PROTOCOL_ERROR";
-      const isAway = retrySafe === true || isOther || !this.#areThere;
+      const isAway = retrySafe === true || isOther || !this.#areAvailable;
       if (isAway) this.#set(false, this.#served, message);
     }
-    this.#isLooking = false;
+    this.#isProbing = false;
     if (this.#isClosed) return;
-    const pauseMs = this.#areThere ? LOOK_MS : LOOK_AWAY_MS;
-    this.#timer = setTimeout(() => void this.#look(), pauseMs);
+    const pauseMs = this.#areAvailable ? PROBE_MS : PROBE_UNAVAILABLE_MS;
+    this.#timer = setTimeout(() => void this.#probe(), pauseMs);
   }
 
   /**
    * Probes as soon as the handlers' process exits. A quick restart may bring different handlers.
    */
   #awaitEnd(): void {
-    this.#forgetEnd ??= noticeEnd(this.#options.endpoint, () => {
+    this.#forgetEnd ??= watchListenerEnd(this.#options.endpoint, () => {
       this.#forgetEnd = undefined;
-      void this.#look();
+      void this.#probe();
     });
   }
 
-  #set(areThere: boolean, served: ServedHandlers | undefined, problem?: string): void {
+  #set(areAvailable: boolean, served: ServedHandlers | undefined, problem?: string): void {
     if (this.#isClosed) return;
     this.#options.onChange(this.#options.endpoint, problem);
-    if (areThere) this.#awaitEnd();
-    if (areThere === this.#areThere && areSame(served, this.#served)) return;
-    this.#areThere = areThere;
+    if (areAvailable) this.#awaitEnd();
+    if (areAvailable === this.#areAvailable && areSame(served, this.#served)) return;
+    this.#areAvailable = areAvailable;
     this.#served = served;
     for (const listener of this.#listeners) listener();
   }

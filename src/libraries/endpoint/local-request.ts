@@ -8,7 +8,7 @@ import {
   type Transport,
   toHeaders,
 } from "#runtime/invoker/index";
-import type { AnswerSender } from "./answer-sender.ts";
+import type { ResponseSender } from "./answer-sender.ts";
 import type { LinkOptions } from "./link-options.ts";
 import type { LocalHandlers } from "./local-handlers.ts";
 import type { DialInStream } from "./offered-streams.ts";
@@ -16,7 +16,7 @@ import type { DialInStream } from "./offered-streams.ts";
 /** Forwards one request of a node to the local handlers. */
 export class LocalRequest {
   readonly #stream: DialInStream;
-  readonly #answer: AnswerSender;
+  readonly #response: ResponseSender;
   readonly #handlers: LocalHandlers;
   readonly #endpoint: string;
   readonly #onChange: LinkOptions["onChange"];
@@ -24,12 +24,12 @@ export class LocalRequest {
 
   constructor(
     stream: DialInStream,
-    answer: AnswerSender,
+    response: ResponseSender,
     handlers: LocalHandlers,
     { endpoint, onChange }: LinkOptions,
   ) {
     this.#stream = stream;
-    this.#answer = answer;
+    this.#response = response;
     this.#handlers = handlers;
     this.#endpoint = endpoint;
     this.#onChange = onChange;
@@ -37,7 +37,7 @@ export class LocalRequest {
 
   take({ head, data, isEnd }: DialInPart): void {
     if (head !== undefined && this.#isServed(head.path)) this.#request = this.#start(head);
-    else if (head !== undefined) this.#passOn();
+    else if (head !== undefined) this.#decline();
     if (data !== undefined && this.#request?.write(data) === false) this.#stream.pause();
     if (isEnd === true) this.#request?.end();
   }
@@ -45,7 +45,7 @@ export class LocalRequest {
   /** Aborts the request, since the node has ended the stream. */
   end(): void {
     this.#request?.reset();
-    this.#answer.abort();
+    this.#response.abort();
   }
 
   /**
@@ -62,14 +62,14 @@ export class LocalRequest {
    * Declines the request by ending the response without a head. The node then tries another
    * process.
    */
-  #passOn(): void {
-    this.#answer.end();
+  #decline(): void {
+    this.#response.end();
   }
 
   #start(head: DialInHead): ReturnType<Transport["open"]> {
     const { method, path = "/" } = head;
-    const answer = this.#answer;
-    answer.onDrain = () => this.#request?.resumeReading();
+    const response = this.#response;
+    response.onDrain = () => this.#request?.resumeReading();
     const headers = fromHeaders(head);
     const wantsReceipt = headers.some(([name]) => name === RECEIPT_HEADER);
     return this.#handlers.transport.open(
@@ -77,25 +77,25 @@ export class LocalRequest {
         method: method === "GET" ? "GET" : "POST",
         path: deploymentPath(this.#endpoint, path),
         headers: headers.filter(([name]) => name !== RECEIPT_HEADER),
-        onReceived: wantsReceipt ? () => answer.sendHead({ status: RECEIVED_STATUS }) : undefined,
+        onReceived: wantsReceipt ? () => response.sendHead({ status: RECEIVED_STATUS }) : undefined,
       },
       {
         onHead: (status, answered) => {
           this.#onChange(this.#endpoint, undefined);
-          answer.sendHead({ status, headers: toHeaders(answered) });
+          response.sendHead({ status, headers: toHeaders(answered) });
         },
         onData: (chunk) => {
-          if (!answer.send(Buffer.from(chunk))) this.#request?.pauseReading();
+          if (!response.send(Buffer.from(chunk))) this.#request?.pauseReading();
         },
         onDrain: () => this.#stream.resume(),
-        onEnd: () => answer.end(),
+        onEnd: () => response.end(),
         onError: ({ message, retrySafe }) => {
           if (retrySafe) {
             this.#handlers.noteAway(message);
-            this.#passOn();
+            this.#decline();
           } else {
             this.#onChange(this.#endpoint, message);
-            answer.abort();
+            response.abort();
           }
         },
       },

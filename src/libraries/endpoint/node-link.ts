@@ -6,13 +6,13 @@ import { sleep } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
 import { loadMessages } from "#core/messages/message";
 import { type KnownNodes, knownNodesMessage } from "#runtime/invoker/index";
-import { AnswerSender } from "./answer-sender.ts";
+import { ResponseSender } from "./answer-sender.ts";
 import { describeFailure } from "./link-failure.ts";
 import type { LinkOptions } from "./link-options.ts";
 import type { LocalHandlers } from "./local-handlers.ts";
 import { LocalRequest } from "./local-request.ts";
 import { createClient, RECONNECT_BACKOFF } from "./node-client.ts";
-import type { NodeWay } from "./node-way.ts";
+import type { NodeRoute } from "./node-way.ts";
 import { OfferedStreams } from "./offered-streams.ts";
 import { PieceOpener } from "./piece-opener.ts";
 
@@ -25,7 +25,7 @@ const SILENCE_MS = 50_000;
 /** Identifies this process. Nodes balance requests among the processes that have the same name. */
 const PROCESS = randomUUID();
 
-export interface LinkKeeper {
+export interface LinkOwner {
   /** The cluster that the node must belong to, or undefined to accept any cluster. */
   readonly cluster?: string | undefined;
   /** Called when the link's reached nodes, its list of members or its health change. */
@@ -37,8 +37,8 @@ export interface LinkKeeper {
  * works.
  */
 export class NodeLink {
-  readonly way: NodeWay;
-  readonly #keeper: LinkKeeper;
+  readonly route: NodeRoute;
+  readonly #owner: LinkOwner;
   readonly #client: Client;
   readonly #metadata = new Metadata();
   readonly #streams: OfferedStreams;
@@ -48,23 +48,23 @@ export class NodeLink {
   #isClosed = false;
   #following: { cancel(): void } | undefined;
 
-  constructor(way: NodeWay, handlers: LocalHandlers, options: LinkOptions, keeper: LinkKeeper) {
-    this.way = way;
-    this.#isOffering = handlers.areThere;
-    this.#keeper = keeper;
-    this.#client = createClient(way);
+  constructor(route: NodeRoute, handlers: LocalHandlers, options: LinkOptions, owner: LinkOwner) {
+    this.route = route;
+    this.#isOffering = handlers.areAvailable;
+    this.#owner = owner;
+    this.#client = createClient(route);
     this.#metadata.set("stet-name", options.name);
     this.#metadata.set("stet-process", PROCESS);
     if (options.secret !== undefined) this.#metadata.set("stet-secret", options.secret);
-    const opener = new PieceOpener(way, this.#metadata);
+    const opener = new PieceOpener(route, this.#metadata);
     this.#streams = new OfferedStreams(
       this.#client,
       this.#metadata,
       (stream, name) => {
-        const answer = new AnswerSender(stream, (signal) => opener.open(name, signal));
+        const answer = new ResponseSender(stream, (signal) => opener.open(name, signal));
         return new LocalRequest(stream, answer, handlers, options);
       },
-      () => keeper.onChange(this),
+      () => owner.onChange(this),
     );
     void this.#run();
   }
@@ -153,7 +153,7 @@ export class NodeLink {
       stream.on("data", (known: KnownNodes) => {
         clearTimeout(silence);
         silence = setTimeout(giveUp, SILENCE_MS, "it does not answer any more");
-        const { cluster } = this.#keeper;
+        const { cluster } = this.#owner;
         if (this.#isClosed) return stream.cancel();
         if (cluster !== undefined && cluster !== known.cluster) {
           return giveUp("a node of another cluster answers there");
@@ -164,7 +164,7 @@ export class NodeLink {
       stream.on("error", () => undefined);
       stream.on("status", ({ code, details }) => {
         clearTimeout(silence);
-        resolve({ hasAnswered, problem: problem ?? describeFailure(code, details, this.way) });
+        resolve({ hasAnswered, problem: problem ?? describeFailure(code, details, this.route) });
       });
     });
   }
@@ -173,13 +173,13 @@ export class NodeLink {
     this.#known = known;
     this.#problem = undefined;
     if (this.#isOffering) this.#streams.start();
-    this.#keeper.onChange(this);
+    this.#owner.onChange(this);
   }
 
   #lose(problem: string): void {
     this.#known = undefined;
     this.#problem = problem;
     this.#streams.stop();
-    this.#keeper.onChange(this);
+    this.#owner.onChange(this);
   }
 }

@@ -5,7 +5,7 @@ import { isLoopback } from "#base/loopback";
 import type { ProxyRules } from "#platform/outbound/index";
 
 /** A route to a node, or to a load balancer in front of several nodes. */
-export interface NodeWay {
+export interface NodeRoute {
   /** The address and port to connect to. */
   readonly target: string;
   /** The host name that the certificate must match, or undefined without TLS. */
@@ -24,16 +24,16 @@ export interface NodeWay {
  *
  * @param url such as http://node-1:8080
  */
-export async function findWays(
+export async function resolveRoutes(
   url: string,
   proxies: ProxyRules,
   onProblem: (node: string, problem: string) => void,
-): Promise<readonly NodeWay[]> {
+): Promise<readonly NodeRoute[]> {
   const { protocol, hostname, host, port } = new URL(url);
   const isSecure = protocol === "https:";
   const name = hostname.replace(/^\[|\]$/g, "");
   const number = port || (isSecure ? "443" : "80");
-  const named = wayAdvertisedAs(url, proxies);
+  const named = routeToAdvertised(url, proxies);
   if (named?.proxy !== undefined) return [named];
   let addresses: readonly string[];
   try {
@@ -66,7 +66,7 @@ async function lookUp(name: string): Promise<readonly string[]> {
 /**
  * Returns the route to an address that a node advertises, or undefined if it is not an HTTP(S) URL.
  */
-export function wayAdvertisedAs(url: string, proxies: ProxyRules): NodeWay | undefined {
+export function routeToAdvertised(url: string, proxies: ProxyRules): NodeRoute | undefined {
   if (!URL.canParse(url)) return undefined;
   const { protocol, hostname, host, port } = new URL(url);
   const isSecure = protocol === "https:";

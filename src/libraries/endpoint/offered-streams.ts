@@ -7,7 +7,7 @@ import { type DialInPart, partMessage } from "#runtime/invoker/index";
 export type DialInStream = ClientDuplexStream<DialInPart, DialInPart>;
 
 /** Consumes the parts that arrive on a stream. */
-export interface StreamTaker {
+export interface StreamConsumer {
   take(part: DialInPart): void;
   /** Called when the stream has ended. */
   end(): void;
@@ -34,7 +34,7 @@ const BACKOFF = { firstMs: 50, maxMs: 5_000 };
 const BEAT_MS = 20_000;
 const PATH = "/stet.deployment.v1.DialIn/Serve";
 
-interface Place {
+interface NodeStreamCounts {
   idleCount: number;
   busyCount: number;
 }
@@ -47,9 +47,9 @@ interface Place {
 export class OfferedStreams {
   readonly #client: Client;
   readonly #metadata: Metadata;
-  readonly #createTaker: (stream: DialInStream, name: string) => StreamTaker;
+  readonly #createConsumer: (stream: DialInStream, name: string) => StreamConsumer;
   readonly #onChange: () => void;
-  readonly #places = new Map<number, Place>();
+  readonly #countsByNode = new Map<number, NodeStreamCounts>();
   readonly #idle = new Set<DialInStream>();
   readonly #busy = new Set<DialInStream>();
   #openingCount = 0;
@@ -67,17 +67,17 @@ export class OfferedStreams {
   constructor(
     client: Client,
     metadata: Metadata,
-    createTaker: (stream: DialInStream, name: string) => StreamTaker,
+    createConsumer: (stream: DialInStream, name: string) => StreamConsumer,
     onChange: () => void,
   ) {
     this.#client = client;
     this.#metadata = metadata;
-    this.#createTaker = createTaker;
+    this.#createConsumer = createConsumer;
     this.#onChange = onChange;
   }
 
   get nodeIds(): Iterable<number> {
-    return this.#places.keys();
+    return this.#countsByNode.keys();
   }
 
   /** True once the first stream has reached a node or has failed. */
@@ -126,9 +126,9 @@ export class OfferedStreams {
   }
 
   #missing(): number {
-    if (this.#places.size === 0) return IDLE_STREAMS;
+    if (this.#countsByNode.size === 0) return IDLE_STREAMS;
     let missing = 0;
-    for (const { idleCount } of this.#places.values()) {
+    for (const { idleCount } of this.#countsByNode.values()) {
       missing += Math.max(0, this.#share - idleCount);
     }
     return missing;
@@ -136,7 +136,7 @@ export class OfferedStreams {
 
   get #share(): number {
     if (performance.now() - this.#reservedAtMs > LATELY_MS) this.#reserve = IDLE_STREAMS;
-    const { size } = this.#places;
+    const { size } = this.#countsByNode;
     const reserve = this.#reserve;
     return size === 1 ? reserve : Math.max(IDLE_STREAMS_MIN, Math.ceil((3 * reserve) / size));
   }
@@ -152,13 +152,13 @@ export class OfferedStreams {
       partMessage.decode,
       metadata,
     );
-    const taker = this.#createTaker(stream, name);
+    const consumer = this.#createConsumer(stream, name);
     let nodeId: number | undefined;
     let isBusy = false;
     stream.on("metadata", (metadata) => {
       nodeId = Number(metadata.get("stet-node")[0] ?? 0);
       this.#openingCount -= 1;
-      this.#seat(stream, nodeId);
+      this.#addIdle(stream, nodeId);
     });
     stream.on("data", (part: DialInPart) => {
       if (isEmpty(part)) return;
@@ -166,29 +166,29 @@ export class OfferedStreams {
         isBusy = true;
         this.#occupy(stream, nodeId ?? 0);
       }
-      taker.take(part);
+      consumer.take(part);
     });
     stream.on("error", () => undefined);
     stream.on("status", () => {
-      taker.end();
+      consumer.end();
       if (nodeId === undefined) this.#openingCount -= 1;
       else this.#free(stream, nodeId, isBusy);
       if (isBusy) this.#fill();
-      else this.#rest();
+      else this.#refillLater();
     });
   }
 
   /** Adds a stream that has reached a node to the pool, or cancels it if that node has enough. */
-  #seat(stream: DialInStream, nodeId: number): void {
-    const place = this.#places.get(nodeId) ?? { idleCount: 0, busyCount: 0 };
-    this.#places.set(nodeId, place);
-    place.idleCount += 1;
+  #addIdle(stream: DialInStream, nodeId: number): void {
+    const counts = this.#countsByNode.get(nodeId) ?? { idleCount: 0, busyCount: 0 };
+    this.#countsByNode.set(nodeId, counts);
+    counts.idleCount += 1;
     this.#idle.add(stream);
     this.#beats ??= setInterval(() => this.#beat(), BEAT_MS);
     this.#shortSinceMs = undefined;
     this.#noteSettled();
-    if (place.idleCount > 2 * this.#share || !this.#isOffering) stream.cancel();
-    else if (place.idleCount <= this.#share) this.#retries = 0;
+    if (counts.idleCount > 2 * this.#share || !this.#isOffering) stream.cancel();
+    else if (counts.idleCount <= this.#share) this.#retries = 0;
     this.#fill();
   }
 
@@ -196,10 +196,10 @@ export class OfferedStreams {
     this.#idle.delete(stream);
     this.#busy.add(stream);
     if (this.#idle.size === 0) this.#noteShortage();
-    const place = this.#places.get(nodeId);
-    if (place !== undefined) {
-      place.idleCount -= 1;
-      place.busyCount += 1;
+    const counts = this.#countsByNode.get(nodeId);
+    if (counts !== undefined) {
+      counts.idleCount -= 1;
+      counts.busyCount += 1;
     }
     if (this.isFull) this.#onChange();
     this.#fill();
@@ -222,19 +222,19 @@ export class OfferedStreams {
       clearInterval(this.#beats);
       this.#beats = undefined;
     }
-    const place = this.#places.get(nodeId);
-    if (place === undefined) return;
-    if (isBusy) place.busyCount -= 1;
-    else place.idleCount -= 1;
+    const counts = this.#countsByNode.get(nodeId);
+    if (counts === undefined) return;
+    if (isBusy) counts.busyCount -= 1;
+    else counts.idleCount -= 1;
     // If a node's last stream ends while idle, the node has stopped or the load balancer routes
     // elsewhere.
-    if (isBusy || place.idleCount + place.busyCount > 0) return;
-    this.#places.delete(nodeId);
+    if (isBusy || counts.idleCount + counts.busyCount > 0) return;
+    this.#countsByNode.delete(nodeId);
     this.#onChange();
   }
 
   /** Refills the pool after a backoff. One timer serves all streams that end together. */
-  #rest(): void {
+  #refillLater(): void {
     this.#noteSettled();
     if (!this.#isOffering || this.#pause !== undefined) return;
     const pauseMs = backoffMs(BACKOFF, this.#retries++);

@@ -4,7 +4,7 @@ import { sleep } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
 import { partMessage } from "#runtime/invoker/index";
 import { createClient } from "./node-client.ts";
-import type { NodeWay } from "./node-way.ts";
+import type { NodeRoute } from "./node-way.ts";
 import type { DialInStream } from "./offered-streams.ts";
 
 /** A request that carries one piece of a response, and that the stream's node has accepted. */
@@ -33,13 +33,13 @@ const IDLE_MS = 10_000;
  * stream. It uses a separate connection, since the streams may have used up the capacity of theirs.
  */
 export class PieceOpener {
-  readonly #way: NodeWay;
+  readonly #route: NodeRoute;
   readonly #metadata: Metadata;
   #client: Client | undefined;
   #count = 0;
 
-  constructor(way: NodeWay, metadata: Metadata) {
-    this.#way = way;
+  constructor(route: NodeRoute, metadata: Metadata) {
+    this.#route = route;
     this.#metadata = metadata;
   }
 
@@ -52,7 +52,7 @@ export class PieceOpener {
     const untilMs = performance.now() + TRYING_MS_MAX;
     for (let tries = 1; tries <= TRIES_MAX && performance.now() < untilMs; tries++) {
       if (signal.aborted) return undefined;
-      this.#client ??= createClient(this.#way, { "grpc.client_idle_timeout_ms": IDLE_MS });
+      this.#client ??= createClient(this.#route, { "grpc.client_idle_timeout_ms": IDLE_MS });
       const client = this.#client;
       const piece = await this.#try(client, stream, signal);
       if (piece !== undefined) return piece;

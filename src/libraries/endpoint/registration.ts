@@ -14,18 +14,18 @@ export interface RegistrationOptions extends AdminOptions {
   readonly usesHttp1?: boolean;
 }
 
-export interface Registered {
+export interface SuccessfulRegistration {
   readonly kind: "registered";
   readonly isNew: boolean;
-  readonly services: readonly Service[];
+  readonly services: readonly RegisteredServiceInfo[];
   /** The gradual release, if the deployment was registered with a share. */
   readonly release?: ReleaseReply | undefined;
 }
 
-export type RegistrationResult = Registered | AdminFailure;
+export type RegistrationResult = SuccessfulRegistration | AdminFailure;
 
 /** A registered service, as the admin API describes it. */
-export interface Service extends ServiceReport {
+export interface RegisteredServiceInfo extends ServiceReport {
   readonly name: string;
   readonly ty: "Service" | "VirtualObject" | "Workflow";
   readonly revision: number;
@@ -46,7 +46,7 @@ export async function register(
   isForced: boolean,
   fields: object = {},
 ): Promise<RegistrationResult> {
-  const answer = await requestAdmin<Pick<Registered, "services" | "release">>(options, {
+  const answer = await requestAdmin<Pick<SuccessfulRegistration, "services" | "release">>(options, {
     path: "/deployments",
     json: { uri: options.uri, use_http_11: options.usesHttp1, force: isForced, ...fields },
     list: "services",
@@ -61,7 +61,9 @@ export async function findRegistered({
   admin,
   uri,
   signal,
-}: Pick<RegistrationOptions, "admin" | "uri" | "signal">): Promise<readonly Service[]> {
+}: Pick<RegistrationOptions, "admin" | "uri" | "signal">): Promise<
+  readonly RegisteredServiceInfo[]
+> {
   const read = async (path: string): Promise<unknown> => {
     const response = await fetch(`${admin}${path}`, { signal });
     return await response.json();
@@ -71,7 +73,7 @@ export async function findRegistered({
     read("/services"),
   ])) as [
     { readonly deployments: readonly { readonly id: string; readonly uri?: string }[] },
-    { readonly services: readonly (Service & { readonly deployment_id: string })[] },
+    { readonly services: readonly (RegisteredServiceInfo & { readonly deployment_id: string })[] },
   ];
   const isThere = deployments.filter((each) => each.uri === new URL(uri).href);
   return services.filter((service) => isThere.some(({ id }) => id === service.deployment_id));
@@ -82,7 +84,7 @@ export async function findRegistered({
  * undefined.
  */
 export function compareHandlers(
-  services: readonly Service[],
+  services: readonly RegisteredServiceInfo[],
   served: ServedHandlers | undefined,
 ): { readonly missing: readonly string[]; readonly added: readonly string[] } {
   if (served === undefined) return { missing: [], added: [] };
@@ -96,8 +98,8 @@ export function compareHandlers(
 }
 
 /** Prints the effects of the services' metadata, and warns about metadata that has no effect. */
-export function tellOfMetadata(
-  services: readonly Service[],
+export function printMetadataEffects(
+  services: readonly RegisteredServiceInfo[],
   { print, warn }: Readonly<Record<"print" | "warn", (line: string) => void>>,
 ): void {
   const { inForce, warnings } = printReports(services);
@@ -106,6 +108,6 @@ export function tellOfMetadata(
 }
 
 /** Formats services as in `Greeter (revision 2), Counter (revision 1)`. */
-export function listServices(services: readonly Service[]): string {
+export function listServices(services: readonly RegisteredServiceInfo[]): string {
   return services.map(({ name, revision }) => `${name} (revision ${revision})`).join(", ");
 }

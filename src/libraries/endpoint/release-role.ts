@@ -6,12 +6,12 @@ import type { DeploymentList, ServiceList } from "#core/api-types/registry";
 import type { ReleaseList, ReleaseReply } from "#core/api-types/releases";
 import { type AdminFailure, requestAdmin } from "./admin-request.ts";
 import type { ServedHandlers } from "./local-handlers.ts";
-import { type RegistrationOptions, register, type Service } from "./registration.ts";
+import { type RegisteredServiceInfo, type RegistrationOptions, register } from "./registration.ts";
 
 /** One side of a running release, with its registered services. */
 interface Side {
   readonly release: ReleaseReply;
-  readonly services: readonly Service[];
+  readonly services: readonly RegisteredServiceInfo[];
 }
 
 /** A role in which the process serves requests, but must not change the registration. */
@@ -30,7 +30,7 @@ export type ReleaseRole =
   /** `running` lists the running releases of the deployment's services. */
   | { readonly kind: "unregistered"; readonly running: readonly ReleaseReply[] }
   /** `plain` means that the deployment was registered without a share. */
-  | { readonly kind: "promoted" | "plain"; readonly services: readonly Service[] };
+  | { readonly kind: "promoted" | "plain"; readonly services: readonly RegisteredServiceInfo[] };
 
 /** Marks a deployment that began as a canary, since the nodes do not keep old releases. */
 export const CANARY_METADATA = { started_as: "canary" } as const;

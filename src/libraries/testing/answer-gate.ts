@@ -12,19 +12,19 @@ const LINE_BYTES_MAX = 2_048;
 /**
  * Returns options that put a gate in front of a test server. This is not part of the public API.
  */
-export function withGate(gate: AnswerGate | undefined): object {
+export function withGate(gate: ResponseGate | undefined): object {
   return { [GATE]: gate };
 }
 
-export function gateOf(options: object): AnswerGate | undefined {
-  return (options as { readonly [GATE]?: AnswerGate })[GATE];
+export function gateOf(options: object): ResponseGate | undefined {
+  return (options as { readonly [GATE]?: ResponseGate })[GATE];
 }
 
 /**
  * A TCP proxy in front of a test server's ports, which counts the test's requests and can hold back
  * the responses. It forwards raw bytes, so it works with every client and protocol.
  */
-export class AnswerGate {
+export class ResponseGate {
   readonly #servers: Server[] = [];
   readonly #onRequest: ((count: number) => void) | undefined;
   /** The number of requests that the test has sent, and the time of the last one. */
@@ -57,15 +57,15 @@ export class AnswerGate {
   }
 
   /** Starts a proxy for a port of the node, and returns the proxy's port. */
-  async standBefore(
+  async proxyPort(
     nodePort: number,
-    place: { readonly host: string; readonly port: number },
+    address: { readonly host: string; readonly port: number },
   ): Promise<number> {
     const server = createServer({ noDelay: true }, (client) => {
-      this.#join(client, connect({ host: place.host, port: nodePort, noDelay: true }));
+      this.#join(client, connect({ host: address.host, port: nodePort, noDelay: true }));
     });
     this.#servers.push(server);
-    await once(server.listen(place).unref(), "listening");
+    await once(server.listen(address).unref(), "listening");
     return (server.address() as AddressInfo).port;
   }
 
@@ -76,16 +76,16 @@ export class AnswerGate {
   }
 
   #join(client: Socket, node: Socket): void {
-    let isAsking = false;
+    let isRequesting = false;
     let isOfStep = false;
     client.on("data", (chunk: Buffer) => {
-      if (!isAsking) isOfStep = STEP_REQUEST.test(chunk.toString("latin1", 0, LINE_BYTES_MAX));
-      if (!isAsking && !isOfStep) this.noteRequest();
-      isAsking = true;
+      if (!isRequesting) isOfStep = STEP_REQUEST.test(chunk.toString("latin1", 0, LINE_BYTES_MAX));
+      if (!isRequesting && !isOfStep) this.noteRequest();
+      isRequesting = true;
     });
     client.pipe(node);
     node.on("data", (chunk) => {
-      isAsking = false;
+      isRequesting = false;
       if (isOfStep) client.write(chunk);
       else this.#pass(() => client.write(chunk));
     });

@@ -1,11 +1,11 @@
-import { AnswerGate } from "./answer-gate.ts";
+import { ResponseGate } from "./answer-gate.ts";
 import type { Fate, HandlerMessage, TimeControl } from "./api.ts";
 
 /**
  * A point at which to interrupt a handler: one of its messages, as recorded in a run without
  * faults.
  */
-export interface Moment {
+export interface CrashPoint {
   readonly text: string;
   /**
    * The occurrence of this text, from 1. A global position would vary, since handlers run
@@ -35,8 +35,8 @@ const TICK_MS = 20;
  * passed that point again.
  */
 export class Crash {
-  readonly gate = new AnswerGate((count) => this.#onRequest(count));
-  readonly #moment: Moment;
+  readonly gate = new ResponseGate((count) => this.#onRequest(count));
+  readonly #point: CrashPoint;
   readonly #inVain: Set<number>;
   #count = 0;
   #isOver = false;
@@ -46,14 +46,14 @@ export class Crash {
    * @param inVain the numbers of requests whose responses must not be held: that timed out in an
    *   earlier run, since the handler waits for the test
    */
-  constructor(moment: Moment, inVain: Set<number>) {
-    this.#moment = moment;
+  constructor(point: CrashPoint, inVain: Set<number>) {
+    this.#point = point;
     this.#inVain = inVain;
   }
 
   decide({ isStep, text, failure }: HandlerMessage): Fate {
-    const { count } = this.#moment;
-    const isSame = isStep && text === this.#moment.text;
+    const { count } = this.#point;
+    const isSame = isStep && text === this.#point.text;
     if (isSame && ++this.#count === count) return "is-lost";
     if (this.#count > count) this.#isOver = true;
     // A handler that fails after the interruption may never pass that point again.
@@ -67,7 +67,7 @@ export class Crash {
    * @throws Error if the scenario could not be kept waiting, and ended before the step ran again
    */
   async checkSeen(time: TimeControl): Promise<void> {
-    const { text, requests } = this.#moment;
+    const { text, requests } = this.#point;
     this.release();
     if (this.#isOver || !this.#inVain.has(requests) || !/^the result of (the|a) step/.test(text)) {
       return;
@@ -86,7 +86,7 @@ export class Crash {
   }
 
   #onRequest(count: number): void {
-    const { requests, afterMs } = this.#moment;
+    const { requests, afterMs } = this.#point;
     if (count !== requests || this.#isOver || this.#inVain.has(requests)) return;
     this.gate.hold();
     let leftMs = 2 * afterMs + SPARE_MS;

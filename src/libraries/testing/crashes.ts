@@ -1,8 +1,8 @@
 import { errorMessage } from "#base/error-message";
 import { systemRandom } from "#cluster";
-import { AnswerGate, withGate } from "./answer-gate.ts";
+import { ResponseGate, withGate } from "./answer-gate.ts";
 import type { Fate, Fates, HandlerMessage, TestServerOptions } from "./api.ts";
-import { Crash, type Moment } from "./crash.ts";
+import { Crash, type CrashPoint } from "./crash.ts";
 import { describeMismatch, type Mismatch } from "./describe-mismatch.ts";
 import { stayAwake } from "./stay-awake.ts";
 import { TestServer } from "./test-server.ts";
@@ -44,8 +44,8 @@ const QUICK_RETRIES = {
  */
 export async function everyCrash(options: TestServerOptions, scenario: Scenario): Promise<void> {
   const inVain = new Set<number>();
-  for (const moment of await findMoments(options, scenario)) {
-    const crash = new Crash(moment, inVain);
+  for (const point of await findCrashPoints(options, scenario)) {
+    const crash = new Crash(point, inVain);
     await run(
       {
         options,
@@ -56,24 +56,27 @@ export async function everyCrash(options: TestServerOptions, scenario: Scenario)
         decide: (message) => crash.decide(message),
         gate: crash.gate,
       },
-      `Interrupted when ${moment.text} was on its way`,
+      `Interrupted when ${point.text} was on its way`,
     ).finally(() => crash.release());
   }
 }
 
 /** Runs the scenario without an interruption, and records the points at which to interrupt it. */
-async function findMoments(options: TestServerOptions, scenario: Scenario): Promise<Moment[]> {
-  const moments: Moment[] = [];
+async function findCrashPoints(
+  options: TestServerOptions,
+  scenario: Scenario,
+): Promise<CrashPoint[]> {
+  const points: CrashPoint[] = [];
   const counts = new Map<string, number>();
-  const gate = new AnswerGate();
+  const gate = new ResponseGate();
   /** The scenario's own last request, set once the scenario has ended. */
-  let lastRequest: AnswerGate["lastRequest"] | undefined;
+  let lastRequest: ResponseGate["lastRequest"] | undefined;
   const decide = ({ isStep, text }: HandlerMessage): Fate => {
     if (!isStep) return "arrives";
     const count = (counts.get(text) ?? 0) + 1;
     counts.set(text, count);
     const { count: requests, atMs } = lastRequest ?? gate.lastRequest;
-    moments.push({ text, count, requests, afterMs: performance.now() - atMs });
+    points.push({ text, count, requests, afterMs: performance.now() - atMs });
     return "arrives";
   };
   const noteEnd: Scenario = async (server) => {
@@ -81,7 +84,7 @@ async function findMoments(options: TestServerOptions, scenario: Scenario): Prom
     lastRequest = gate.lastRequest;
   };
   await run({ options, scenario: noteEnd, decide, gate }, "Without an interruption");
-  return moments;
+  return points;
 }
 
 /**
@@ -110,7 +113,7 @@ async function run(
     readonly options: TestServerOptions;
     readonly scenario: Scenario;
     readonly decide: Fates;
-    readonly gate?: AnswerGate;
+    readonly gate?: ResponseGate;
   },
   when: string,
 ): Promise<void> {

@@ -37,7 +37,7 @@ interface Silence {
  * former. Both are silent, so it decides by the real time that the test has waited for them, and by
  * whether the process has any pending work.
  */
-export class Hangs {
+export class HangDetector {
   /** The test's `hangsAfter` option. */
   readonly afterMs: number | undefined;
   /**
@@ -67,9 +67,9 @@ export class Hangs {
    * Returns the running invocation that has been silent for longest without hanging. When all are
    * silent, asks those that only wait to suspend.
    *
-   * @param lookMs the real time since the last poll
+   * @param elapsedMs the real time since the last poll
    */
-  async findBusy(node: RunningNode, lookMs: number): Promise<Readonly<Silence> | undefined> {
+  async findBusy(node: RunningNode, elapsedMs: number): Promise<Readonly<Silence> | undefined> {
     const before = this.#silences;
     this.#silences = new Map();
     let busy: Silence | undefined;
@@ -77,8 +77,8 @@ export class Hangs {
     const unjudged: Silence[] = [];
     for (const attempt of node.invoker.atWork(false)) {
       const id = attempt.invocationId;
-      const silence = before.get(id) ?? { id, silentMs: -lookMs, looks: 0 };
-      silence.silentMs += lookMs;
+      const silence = before.get(id) ?? { id, silentMs: -elapsedMs, looks: 0 };
+      silence.silentMs += elapsedMs;
       silence.looks++;
       asks &&= silence.silentMs > ASK_AFTER.ms && silence.looks > ASK_AFTER.looks;
       this.#silences.set(id, silence);
@@ -106,17 +106,17 @@ export class Hangs {
     const isNew = silence.hasTimeout === undefined;
     silence.hasTimeout ??= await hasTimeout(createScanner(node.partitions), silence.id);
     if (!silence.hasTimeout || (mayEnd && !isNew)) return;
-    const facts = `${silence.id}: it has a timeout, and has been silent for ${SLOW_MS / 1_000} s`;
+    const description = `${silence.id}: it has a timeout, and has been silent for ${SLOW_MS / 1_000} s`;
     if (mayEnd) {
       this.#note(
-        `Time waits for ${facts}, but a timer or a connection may still end its step. ` +
+        `Time waits for ${description}, but a timer or a connection may still end its step. ` +
           "If it is meant to hang, start the server with `hangsAfter`.",
       );
       return;
     }
     silence.isStuck = true;
     this.#note(
-      `Time passes without ${facts}. ` +
+      `Time passes without ${description}. ` +
         "The option `hangsAfter` of the test server changes this wait.",
     );
   }

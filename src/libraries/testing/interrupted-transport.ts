@@ -14,7 +14,7 @@ import { MessageNames } from "./message-names.ts";
 type Frame = Buffer;
 
 /** Hooks that observe and manipulate the traffic between handlers and the server. */
-export interface Interference {
+export interface TransportHooks {
   readonly decide?: Fates | undefined;
   /** Rewrites a handler's message. */
   readonly rewrite?: ((frame: Frame) => Uint8Array) | undefined;
@@ -38,9 +38,9 @@ const INVOCATION = /\/invoke\/([^/]+)\/([^/?]+)/;
  * message also cuts its connection, so the attempt fails as if the server or the deployment had
  * crashed.
  */
-export function interfere(
+export function withTransportHooks(
   create: typeof createTransport,
-  { decide, rewrite = (frame) => frame, onInterrupted, onTraffic }: Interference,
+  { decide, rewrite = (frame) => frame, onInterrupted, onTraffic }: TransportHooks,
 ): typeof createTransport {
   const names = new MessageNames();
   return (...options) => {

@@ -10,7 +10,7 @@ import {
 } from "#runtime/invoker/index";
 import type { EndpointOptions } from "./api.ts";
 import { aheadOfMockMs, withClock } from "./handler-clock.ts";
-import { interfere } from "./interrupted-transport.ts";
+import { withTransportHooks } from "./interrupted-transport.ts";
 import type { SdkCopy } from "./sdk-copies.ts";
 import { shiftTimes } from "./shifted-times.ts";
 
@@ -25,7 +25,7 @@ const OWN_SERVICES = "http://services-of-this-test/";
  *
  * @param clock the clock that in-process handlers see
  */
-export function connectTo(
+export function connectToOwnServices(
   copies: readonly SdkCopy[],
   options: Omit<EndpointOptions, "services">,
   { clock, create }: { readonly clock: Clock; readonly create: typeof createTransport },
@@ -37,7 +37,7 @@ export function connectTo(
     copies.map(({ sdk, services }, index) => {
       const handler = sdk.createEndpointHandler({ ...options, services, bidirectional: true });
       const uri = index === 0 ? OWN_SERVICES : `http://services-of-this-test-${index + 1}/`;
-      return [uri, interfere(() => new OwnTransport(handler, clock), { rewrite })];
+      return [uri, withTransportHooks(() => new OwnTransport(handler, clock), { rewrite })];
     }),
   );
   return {

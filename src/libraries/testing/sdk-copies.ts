@@ -51,8 +51,8 @@ export async function findClients(copies: readonly SdkCopy[]): Promise<typeof Cl
   const own = () => import(CLIENTS).catch(() => undefined);
   const found = isLinked ? undefined : await own();
   if (found !== undefined) return found;
-  const places = [...copies.flatMap(({ folder }) => folder ?? []), process.cwd()];
-  const folder = places
+  const startFolders = [...copies.flatMap(({ folder }) => folder ?? []), process.cwd()];
+  const folder = startFolders
     .flatMap(foldersAbove)
     .map((above) => join(above, "node_modules", CLIENTS))
     .find((each) => manifestOf(each) !== undefined);

@@ -6,7 +6,7 @@ import type { Fate, HandlerMessage, TestServerOptions } from "./api.ts";
 import { TestServer } from "./test-server.ts";
 
 /** The JSON body of a request to the control port. */
-interface Question {
+interface ControlRequest {
   readonly advance?: string;
   readonly stop?: boolean;
   readonly run?: boolean;
@@ -14,9 +14,9 @@ interface Question {
 }
 
 const HOST = "127.0.0.1";
-const QUESTION_BYTES_MAX = 64 * 1024;
+const REQUEST_BYTES_MAX = 64 * 1024;
 const STEPS_MAX = 10_000;
-const PARENT_LOOK_MS = 500;
+const PARENT_POLL_MS = 500;
 
 /**
  * Runs a test server for tests in other languages. It prints its addresses as one line of JSON, and
@@ -71,17 +71,17 @@ class TestControl {
   }
 
   async answer(request: IncomingMessage): Promise<string> {
-    const question = await readQuestion(request);
+    const body = await readControlRequest(request);
     switch (`${request.method} ${request.url}`) {
       case "GET /time":
         break;
       case "POST /time":
-        await this.#changeTime(question);
+        await this.#changeTime(body);
         break;
       case "GET /faults":
         return JSON.stringify({ steps: this.#steps });
       case "POST /faults":
-        this.#interrupted = question.interrupt ?? undefined;
+        this.#interrupted = body.interrupt ?? undefined;
         return JSON.stringify({ interrupt: this.#interrupted ?? null });
       case "POST /reset":
         await this.#reset();
@@ -97,7 +97,7 @@ class TestControl {
     return this.#server;
   }
 
-  async #changeTime({ advance, stop, run }: Question): Promise<void> {
+  async #changeTime({ advance, stop, run }: ControlRequest): Promise<void> {
     const { time } = this.#running;
     if (stop === true) time.stop();
     if (run === true) time.run();
@@ -126,15 +126,15 @@ class TestControl {
   }
 }
 
-async function readQuestion(request: IncomingMessage): Promise<Question> {
+async function readControlRequest(request: IncomingMessage): Promise<ControlRequest> {
   const parts: Buffer[] = [];
   let bytes = 0;
   for await (const part of request as AsyncIterable<Buffer>) {
     bytes += part.length;
-    if (bytes > QUESTION_BYTES_MAX) throw new Error("This is too long");
+    if (bytes > REQUEST_BYTES_MAX) throw new Error("This is too long");
     parts.push(part);
   }
-  return bytes === 0 ? {} : (JSON.parse(Buffer.concat(parts).toString()) as Question);
+  return bytes === 0 ? {} : (JSON.parse(Buffer.concat(parts).toString()) as ControlRequest);
 }
 
 function portOf(url: string): number {
@@ -148,6 +148,6 @@ function ended(): Promise<void> {
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => resolve());
     setInterval(() => {
       if (process.ppid !== parent) resolve();
-    }, PARENT_LOOK_MS);
+    }, PARENT_POLL_MS);
   });
 }

@@ -7,7 +7,7 @@ import { loadConfiguration, type StetConfiguration } from "#platform/config/inde
 import { ConditionRegistry, createLogger, createMetrics } from "#platform/telemetry/index";
 import { VERSION } from "#platform/version";
 import type { createTransport } from "#runtime/invoker/index";
-import type { AnswerGate } from "./answer-gate.ts";
+import type { ResponseGate } from "./answer-gate.ts";
 import type { TestPortNumbers, TestSettings } from "./api.ts";
 import { MemoryDisk, memoryFiles } from "./memory-disk.ts";
 import { TestPorts } from "./test-ports.ts";
@@ -28,7 +28,7 @@ export interface TestNodeParts {
   readonly time: TestTime;
   readonly connect: typeof createTransport;
   readonly ports?: TestPortNumbers | undefined;
-  readonly gate?: AnswerGate | undefined;
+  readonly gate?: ResponseGate | undefined;
   /** Receives the log instead of standard error. */
   readonly log?: { write(line: string): unknown } | undefined;
 }

@@ -4,10 +4,10 @@ import type { NodePorts } from "#node/world";
 import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";
 import { urlOf } from "#platform/listener/port";
-import type { AnswerGate } from "./answer-gate.ts";
+import type { ResponseGate } from "./answer-gate.ts";
 import type { TestPortNumbers } from "./api.ts";
 
-const PLACE = { host: "127.0.0.1", isBackground: true } as const;
+const LISTEN_OPTIONS = { host: "127.0.0.1", isBackground: true } as const;
 
 /**
  * Serves the ingress and the admin API on local ports. There is no node port, since the node is
@@ -15,17 +15,17 @@ const PLACE = { host: "127.0.0.1", isBackground: true } as const;
  */
 export class TestPorts implements NodePorts {
   readonly #numbers: TestPortNumbers;
-  readonly #gate: AnswerGate | undefined;
+  readonly #gate: ResponseGate | undefined;
   #admin: Listener | undefined;
   #ingress: Ingress | undefined;
 
-  constructor(numbers: TestPortNumbers, gate?: AnswerGate) {
+  constructor(numbers: TestPortNumbers, gate?: ResponseGate) {
     this.#numbers = numbers;
     this.#gate = gate;
   }
 
   async open(): Promise<string> {
-    return urlOf(PLACE.host, 1);
+    return urlOf(LISTEN_OPTIONS.host, 1);
   }
 
   use(): void {
@@ -52,7 +52,7 @@ export class TestPorts implements NodePorts {
   }
 
   async serveNode(): Promise<string> {
-    return urlOf(PLACE.host, 1);
+    return urlOf(LISTEN_OPTIONS.host, 1);
   }
 
   async close(): Promise<void> {
@@ -62,8 +62,11 @@ export class TestPorts implements NodePorts {
 
   async #listen(server: Pick<Listener, "listen">, port = 0): Promise<string> {
     const gate = this.#gate;
-    const bound = await server.listen({ ...PLACE, port: gate === undefined ? port : 0 });
+    const bound = await server.listen({ ...LISTEN_OPTIONS, port: gate === undefined ? port : 0 });
     const own = "port" in bound ? bound.port : 0;
-    return urlOf(PLACE.host, (await gate?.standBefore(own, { host: PLACE.host, port })) ?? own);
+    return urlOf(
+      LISTEN_OPTIONS.host,
+      (await gate?.proxyPort(own, { host: LISTEN_OPTIONS.host, port })) ?? own,
+    );
   }
 }

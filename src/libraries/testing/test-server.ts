@@ -23,10 +23,10 @@ import type {
 } from "./api.ts";
 import { refuseFakeTimers } from "./fake-timers.ts";
 import { realNowMs, replaceDate, restoreDate } from "./handler-clock.ts";
-import { Hangs } from "./hangs.ts";
-import { interfere } from "./interrupted-transport.ts";
+import { HangDetector } from "./hangs.ts";
+import { withTransportHooks } from "./interrupted-transport.ts";
 import { readObjects } from "./listed-objects.ts";
-import { connectTo } from "./own-services.ts";
+import { connectToOwnServices } from "./own-services.ts";
 import { RestateContainer } from "./restate-container.ts";
 import { CLIENTS, findClients, findSdks } from "./sdk-copies.ts";
 import { shiftTimes } from "./shifted-times.ts";
@@ -79,7 +79,7 @@ export class TestServer {
     const gate = gateOf(options);
     const copies = await findSdks(services);
     refuseFakeTimers(copies);
-    const hangs = new Hangs(options.hangsAfter, (text) => machine.note(text));
+    const hangs = new HangDetector(options.hangsAfter, (text) => machine.note(text));
     const time = new TestTime();
     let machine: TestMachine;
     const closers: (() => Promise<void> | void)[] = [() => time.close()];
@@ -89,7 +89,7 @@ export class TestServer {
     try {
       const uris = [...deployments];
       const aheadMs = (): number => time.nowMs() - realNowMs();
-      let connect = interfere(createTransport, {
+      let connect = withTransportHooks(createTransport, {
         rewrite: (frame) => shiftTimes(frame, aheadMs()),
       });
       if (copies.length > 0) {
@@ -100,11 +100,11 @@ export class TestServer {
           return time.nowMs();
         };
         const clock = { nowMs, monotonicMs: () => time.monotonicMs() };
-        const own = connectTo(copies, options, { clock, create: connect });
+        const own = connectToOwnServices(copies, options, { clock, create: connect });
         connect = own.connect;
         uris.push(...own.uris);
       }
-      connect = interfere(connect, {
+      connect = withTransportHooks(connect, {
         decide: fates,
         onInterrupted: (id) => machine.node.invoker.repeatAttempt(id),
         onTraffic: (id) => hangs.noteTraffic(id),

@@ -1,5 +1,5 @@
 import type { Span, TimeControl } from "./api.ts";
-import { type Hangs, SLOW_MS } from "./hangs.ts";
+import { type HangDetector, SLOW_MS } from "./hangs.ts";
 import { toMs } from "./span.ts";
 import { stayAwake } from "./stay-awake.ts";
 import type { TestMachine } from "./test-machine.ts";
@@ -13,9 +13,9 @@ const REST_AFTER_MS = 50;
  * One poll counts as at most this much waiting, since a handler cannot work while the machine
  * stalls.
  */
-const LOOK_MS_MAX = 20;
+const POLL_MS_MAX = 20;
 /** The longest time that handlers may keep running while the test waits for them to settle. */
-const PATIENCE_MS = 30_000;
+const SETTLE_TIMEOUT_MS = 30_000;
 /**
  * `next-timer` skips at most this many expiry checks in which no object expires, and then stops.
  */
@@ -25,7 +25,7 @@ const NEVER = Number.POSITIVE_INFINITY;
 export interface TimeParts {
   readonly time: TestTime;
   readonly machine: TestMachine;
-  readonly hangs: Hangs;
+  readonly hangs: HangDetector;
   /** Called when the test begins to wait for handlers. */
   readonly onWait: () => void;
 }
@@ -38,7 +38,7 @@ export interface TimeParts {
 export class ServerTime implements TimeControl {
   readonly #time: TestTime;
   readonly #machine: TestMachine;
-  readonly #hangs: Hangs;
+  readonly #hangs: HangDetector;
   readonly #onWait: () => void;
 
   constructor({ time, machine, hangs, onWait }: TimeParts) {
@@ -122,21 +122,21 @@ export class ServerTime implements TimeControl {
   }
 
   async #settle(onSlow?: () => void): Promise<void> {
-    let lookedAtMs = performance.now();
+    let polledAtMs = performance.now();
     let waitedMs = 0;
     for (let quietTurns = 0; quietTurns < QUIET_TURNS; ) {
       const rests = quietTurns === 0 && waitedMs > REST_AFTER_MS;
       await new Promise((resolve) =>
         rests ? setTimeout(resolve, 1).unref() : setImmediate(resolve),
       );
-      const lookMs = Math.min(performance.now() - lookedAtMs, LOOK_MS_MAX);
-      lookedAtMs = performance.now();
-      waitedMs += lookMs;
-      const busy = await this.#hangs.findBusy(this.#machine.node, lookMs);
+      const elapsedMs = Math.min(performance.now() - polledAtMs, POLL_MS_MAX);
+      polledAtMs = performance.now();
+      waitedMs += elapsedMs;
+      const busy = await this.#hangs.findBusy(this.#machine.node, elapsedMs);
       const isQuiet = busy === undefined && this.#isServerQuiet();
       quietTurns = isQuiet ? quietTurns + 1 : 0;
       if (busy !== undefined && busy.silentMs > SLOW_MS) onSlow?.();
-      if (waitedMs > PATIENCE_MS + (this.#hangs.afterMs ?? 0)) throw stillAtWork(busy?.id);
+      if (waitedMs > SETTLE_TIMEOUT_MS + (this.#hangs.afterMs ?? 0)) throw stillAtWork(busy?.id);
     }
   }
 
@@ -192,6 +192,6 @@ export class ServerTime implements TimeControl {
 function stillAtWork(id: string | undefined): Error {
   const hint =
     id === undefined ? "" : ". If it is meant to hang, start the server with `hangsAfter`";
-  const text = `${id ?? "the server"} has been at work for ${PATIENCE_MS / 1_000} s${hint}`;
+  const text = `${id ?? "the server"} has been at work for ${SETTLE_TIMEOUT_MS / 1_000} s${hint}`;
   return new Error(`Time cannot pass: ${text}`);
 }

@@ -7,7 +7,7 @@ import { exampleCall } from "#cli/dev/example-call";
 import { findCommand, givenCommand, usualCommand } from "#cli/dev/find-command";
 import { findFault } from "#cli/dev/registered-service";
 import { ATTEMPT_CODES } from "#core/errors/index";
-import type { Service } from "#libraries/endpoint/registration";
+import type { RegisteredServiceInfo } from "#libraries/endpoint/registration";
 
 let folder: string;
 
@@ -85,7 +85,7 @@ test("the example is a call that the handler takes", () => {
     type: "object",
     properties: { name: { type: "string" }, age: { type: "integer" } },
   };
-  const service = (ty: Service["ty"], input?: unknown): Service => ({
+  const service = (ty: RegisteredServiceInfo["ty"], input?: unknown): RegisteredServiceInfo => ({
     name: "Greeter",
     ty,
     revision: 1,

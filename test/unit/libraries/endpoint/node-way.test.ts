@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { wayAdvertisedAs } from "#libraries/endpoint/node-way";
+import { routeToAdvertised } from "#libraries/endpoint/node-way";
 import { grpcProxyRules } from "#platform/outbound/index";
 
 // The endpoint treats a local way as safe for the dial-in secret, even without TLS.
@@ -12,5 +12,5 @@ test.each([
   ["http://127.0.0.1.example.com:8080", false],
   ["http://192.0.2.1:8080", false],
 ])("the way to %s is local: %s", (url, isLocal) => {
-  expect(wayAdvertisedAs(url, grpcProxyRules({}))?.isLocal).toBe(isLocal);
+  expect(routeToAdvertised(url, grpcProxyRules({}))?.isLocal).toBe(isLocal);
 });

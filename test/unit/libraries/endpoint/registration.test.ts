@@ -32,7 +32,7 @@ async function startRegistrar(answers: Answers, release?: object) {
   const options = { admin: admin.url, token: "stet_1", name: "shop", release, print, warn: print };
   const refusal = await new ConnectRegistrar(
     { ...options, isForced: true, isBreakingAllowed: false, signal: stop.signal },
-    { areThere: true, served: new Map(), onChange: () => {} },
+    { areAvailable: true, served: new Map(), onChange: () => {} },
   ).start();
   const writes = admin.asked.filter(({ text }) => text !== "" && !text.includes('"dry_run":true'));
   return { refusal, said: said.join("\n"), writes, asked: admin.asked };
