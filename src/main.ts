@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeRequest } from "#cli/backup/restored-node";
+import type { RunNodeOptions } from "#cli/backup/restored-node";
 import type { ConnectRequest } from "#cli/connect-command";
-import type { DevRequest, LoneNode } from "#cli/dev-command";
+import type { DevRequest, TemporaryNodeOptions } from "#cli/dev-command";
 import type { NewRequest } from "#cli/new-command";
 import { printFailure } from "#cli/operator/speaker";
 import { processTerminal } from "#cli/operator/terminal";
@@ -76,7 +76,7 @@ async function runServer(request: ServerRequest): Promise<void> {
   process.exit(await serve(request));
 }
 
-async function runNode({ configFile, flags, ...companion }: NodeRequest): Promise<0 | 1> {
+async function runNode({ configFile, flags, ...companion }: RunNodeOptions): Promise<0 | 1> {
   const { serve } = await import("./serve.ts");
   hasRunNode = true;
   return await serve({ ...PLAIN_START, configFile, flags }, companion);
@@ -102,7 +102,7 @@ async function connect(request: ConnectRequest): Promise<void> {
  * Returns the flags of a standalone development node. Its temporary data folder is deleted when the
  * process exits, unless it is retained.
  */
-function flagsOf({ usesRandomPorts, usesUnixSockets, isRetained }: LoneNode) {
+function flagsOf({ usesRandomPorts, usesUnixSockets, isRetained }: TemporaryNodeOptions) {
   const folder = mkdtempSync(join(tmpdir(), "stet-dev-"));
   process.stderr.write(`Data: ${folder}\n`);
   if (!isRetained) process.on("exit", () => rmSync(folder, { recursive: true, force: true }));
@@ -116,7 +116,7 @@ function flagsOf({ usesRandomPorts, usesUnixSockets, isRetained }: LoneNode) {
 async function develop(request: DevRequest): Promise<void> {
   const { develop: run } = await import("#cli/dev/develop");
   const { serve } = await import("./serve.ts");
-  const { configFile, lone: temporaryNode } = request;
+  const { configFile, temporaryNode } = request;
   const flags = temporaryNode === undefined ? {} : flagsOf(temporaryNode);
   const node = { ...PLAIN_START, configFile, flags };
   // SIGHUP means that the user has closed the terminal, so stop the node.

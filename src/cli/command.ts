@@ -3,15 +3,15 @@
  * exit codes.
  */
 import { Command, Option } from "commander";
-import { findAdmin, findPlaces, type PlaceFlags } from "./admin/admin-address.ts";
+import { findAdmin, findOperatorTargets, type TargetFlags } from "./admin/admin-address.ts";
 import { AdminClient } from "./admin/admin-client.ts";
-import { TIME_FORMATS, Times } from "./admin/times.ts";
-import type { NodeRequest } from "./backup/restored-node.ts";
+import { TIME_FORMATS, TimeFormatter } from "./admin/times.ts";
+import type { RunNodeOptions } from "./backup/restored-node.ts";
 import { ClusterClient, type OperatorCalls } from "./operator/cluster-client.ts";
 import { type ExitCode, usageError } from "./operator/operator-error.ts";
 import { parseTimeoutMs } from "./operator/operator-values.ts";
-import { printFailure, type Speaker, speakerOf } from "./operator/speaker.ts";
-import { type Cell, renderBorderedTable, renderTable } from "./operator/table.ts";
+import { type CommandIo, createCommandIo, printFailure } from "./operator/speaker.ts";
+import { renderBorderedTable, renderTable, type TableCell } from "./operator/table.ts";
 import type { Terminal } from "./operator/terminal.ts";
 
 /** The dependencies of commands on the process and the machine. Tests replace them. */
@@ -21,7 +21,7 @@ export interface OperatorEnvironment {
   /** Loads the client for the node port. It is loaded only when a command needs it. */
   openCalls(options: { readonly connectTimeoutMs: number }): Promise<OperatorCalls>;
   /** Runs a node in this process until it stops; resolves with its exit code. */
-  runNode(request: NodeRequest): Promise<0 | 1>;
+  runNode(request: RunNodeOptions): Promise<0 | 1>;
   /** Whether credentials may come from the metadata service of the machine; never in tests. */
   readonly mayAskInstance?: boolean;
   /** Called with the exit code when the command has finished. */
@@ -53,7 +53,7 @@ export class Program extends Command {
 }
 
 /** Parsed options that commands share. Only some commands accept the optional fields. */
-export interface CommonOptions extends PlaceFlags {
+export interface CommonOptions extends TargetFlags {
   readonly connectTimeout: string;
   readonly requestTimeout: string;
   readonly insecureSkipTlsVerify?: true;
@@ -71,9 +71,9 @@ export interface CommonOptions extends PlaceFlags {
 
 /**
  * The context of one execution of a command: its parsed arguments, its clients for the cluster, and
- * helpers for output and prompts. `runs` creates it and passes it to the command's action.
+ * helpers for output and prompts. `withAction` creates it and passes it to the command's action.
  */
-export interface Run<O = object> extends Speaker {
+export interface CommandRun<O = object> extends CommandIo {
   readonly options: O & CommonOptions;
   /** Positional arguments, in order. */
   readonly parameters: readonly string[];
@@ -82,8 +82,8 @@ export interface Run<O = object> extends Speaker {
   readonly cluster: ClusterClient;
   readonly environment: OperatorEnvironment;
   readonly terminal: Terminal;
-  readonly times: Times;
-  table(headers: readonly string[], rows: readonly (readonly Cell[])[]): string;
+  readonly times: TimeFormatter;
+  table(headers: readonly string[], rows: readonly (readonly TableCell[])[]): string;
   /** Prints text for people, such as the context of a prompt. Prints nothing with `--json`. */
   show(text: string): void;
   /**
@@ -91,7 +91,7 @@ export interface Run<O = object> extends Speaker {
    * and returns false.
    * @throws OperatorError if the user does not confirm; see `confirm`
    */
-  agreeTo(plan: object, text: () => string, question: string): Promise<boolean>;
+  agreeTo(plan: object, text: () => string, prompt: string): Promise<boolean>;
   /** Prints a message that is not part of the result, unless `--quiet` is set. */
   note(text: string): void;
 }
@@ -124,7 +124,7 @@ function connectedCommand(name: string, description: string): Command {
 
 const count = (_text: string, before = 0): number => before + 1;
 
-/** Creates a command that uses the admin API, with the common options. `runs` adds its action. */
+/** Creates a command that uses the admin API, with the common options. `withAction` adds its action. */
 export function adminCommand(
   name: string,
   description: string,
@@ -192,15 +192,15 @@ export function withRequestTimeout(command: Command, timeout: string): Command {
  * Sets the action of a command. The exit code is 0 unless the action returns another, and errors
  * are printed. With `--watch`, the action repeats until it fails.
  */
-export function runs<O = object>(
+export function withAction<O = object>(
   command: Command,
-  run: (run: Run<O>) => Promise<ExitCode | undefined>,
+  run: (run: CommandRun<O>) => Promise<ExitCode | undefined>,
 ): Command {
   return command.action(async () => {
     const { environment } = rootOf(command) as Program;
     const { terminal } = environment;
     const { json, watch, interval } = command.opts<CommonOptions>();
-    let present: Run<O> | undefined;
+    let present: CommandRun<O> | undefined;
     try {
       for (;;) {
         present = createRun<O>(command, environment);
@@ -212,7 +212,7 @@ export function runs<O = object>(
       }
     } catch (error) {
       const exitCode = printFailure(terminal, error, json === true);
-      environment.onExit(isForOperators(command) && exitCode > 2 ? 1 : exitCode);
+      environment.onExit(isOperatorCommand(command) && exitCode > 2 ? 1 : exitCode);
     } finally {
       await present?.cluster.close();
     }
@@ -220,14 +220,14 @@ export function runs<O = object>(
 }
 
 /** Whether this is an operator command. Operator commands exit only with 0, 1 or 2. */
-function isForOperators({ options }: Command): boolean {
+function isOperatorCommand({ options }: Command): boolean {
   return options.some(({ long }) => long === "--address");
 }
 
-function createRun<O>(command: Command, environment: OperatorEnvironment): Run<O> {
+function createRun<O>(command: Command, environment: OperatorEnvironment): CommandRun<O> {
   const options = command.opts<O & CommonOptions>();
   const { terminal, variables } = environment;
-  const isOperators = isForOperators(command);
+  const isOperators = isOperatorCommand(command);
   const times = () => ({
     connectTimeoutMs: parseTimeoutMs(options.connectTimeout),
     timeoutMs: parseTimeoutMs(options.requestTimeout),
@@ -240,15 +240,15 @@ function createRun<O>(command: Command, environment: OperatorEnvironment): Run<O
       ...times(),
       url,
       token,
-      isPatient: command.getOptionValueSource("requestTimeout") === "default",
+      extendsQueryTimeout: command.getOptionValueSource("requestTimeout") === "default",
       onWaiting: (text) => terminal.status(text),
       variables,
-      trustsAnyone: options.insecureSkipTlsVerify === true,
+      skipsTlsVerify: options.insecureSkipTlsVerify === true,
       ...(options.verbose === undefined ? {} : { onAnswer: (line) => terminal.note(line) }),
     });
     return client;
   };
-  const speaker = speakerOf(terminal, {
+  const speaker = createCommandIo(terminal, {
     isJson: options.json === true,
     isAgreed: options.yes === true || (!isOperators && Boolean(variables["CI"])),
     isForOperators: isOperators,
@@ -268,20 +268,20 @@ function createRun<O>(command: Command, environment: OperatorEnvironment): Run<O
     },
     cluster: new ClusterClient(() => ({
       ...times(),
-      places: findPlaces(options, variables),
+      endpoints: findOperatorTargets(options, variables),
       openAdmin: openClient,
       openCalls: (given) => environment.openCalls(given),
     })),
     environment,
     terminal,
-    times: new Times(options.timeFormat ?? "human", Date.now()),
+    times: new TimeFormatter(options.timeFormat ?? "human", Date.now()),
     table: options.tableStyle === "borders" ? renderBorderedTable : renderTable,
     show,
-    agreeTo: async (plan, text, question) => {
+    agreeTo: async (plan, text, prompt) => {
       if (options.dryRun === true) speaker.report({ ...plan, dry_run: true }, text);
       else {
         if (options.quiet === undefined || options.yes !== true) show(text());
-        await speaker.confirm(question);
+        await speaker.confirm(prompt);
       }
       return options.dryRun !== true;
     },

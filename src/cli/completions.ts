@@ -3,7 +3,7 @@ import { appendFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { Argument, Command } from "commander";
-import { commandGroup, type Run, rootOf, runs } from "./command.ts";
+import { type CommandRun, commandGroup, rootOf, withAction } from "./command.ts";
 import { usageError } from "./operator/operator-error.ts";
 
 /**
@@ -76,21 +76,21 @@ export function completionsCommands(): Command {
     .addArgument(shells);
   const words = new Command("words").argument("[words...]");
   const group = commandGroup("completions", "let your shell complete commands", [
-    runs(generate, async (run) => {
+    withAction(generate, async (run) => {
       run.terminal.print(shellOf(run).script.trimEnd());
     }),
-    runs(install, async (run) => {
+    withAction(install, async (run) => {
       run.terminal.print(`Installed in ${await installFor(shellOf(run))}: open a new shell`);
     }),
   ]);
-  const completing = runs(words, async ({ terminal, parameters }) => {
+  const completing = withAction(words, async ({ terminal, parameters }) => {
     const found = complete(rootOf(words), parameters);
     if (found.length > 0) terminal.print(found.join("\n"));
   });
   return group.addCommand(completing, { hidden: true });
 }
 
-function shellOf({ parameters, environment }: Run): Shell {
+function shellOf({ parameters, environment }: CommandRun): Shell {
   const [name = basename(environment.variables["SHELL"] ?? "")] = parameters;
   const shell = SHELLS[name];
   if (shell !== undefined) return shell;

@@ -13,13 +13,13 @@ export interface DevRequest {
    * Set to run a temporary node, which can run beside other nodes. If undefined, the project
    * folder's node runs, with its persistent data.
    */
-  readonly lone: LoneNode | undefined;
+  readonly temporaryNode: TemporaryNodeOptions | undefined;
 }
 
 /**
  * Options of a temporary node for scripts. Its data is deleted on exit unless `isRetained` is set.
  */
-export interface LoneNode {
+export interface TemporaryNodeOptions {
   readonly usesRandomPorts: boolean;
   readonly usesUnixSockets: boolean;
   readonly isRetained: boolean;
@@ -56,11 +56,11 @@ export function createDevCommand(run: (request: DevRequest) => Promise<void>): C
     )
     .action(async (command: readonly string[], given: GivenOptions) => {
       const { port: ports = [], configFile, restart: restarts } = given;
-      await run({ command, ports, configFile, restarts, lone: toLoneNode(given) });
+      await run({ command, ports, configFile, restarts, temporaryNode: toTemporaryNode(given) });
     });
 }
 
-function toLoneNode(given: GivenOptions): LoneNode | undefined {
+function toTemporaryNode(given: GivenOptions): TemporaryNodeOptions | undefined {
   const usesRandomPorts = given.useRandomPorts === true;
   const usesUnixSockets = given.useUnixSockets === true;
   if (!usesRandomPorts && !usesUnixSockets) return undefined;

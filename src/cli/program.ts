@@ -1,7 +1,7 @@
 import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
 import type { WorkerAssignment } from "#node/supervisor/worker";
 import { createAdminCommands } from "./admin/admin-commands.ts";
-import { shieldNegated } from "./admin/invocations/negated-words.ts";
+import { escapeNegatedWords } from "./admin/invocations/negated-words.ts";
 import { type OperatorEnvironment, Program } from "./command.ts";
 import { completionsCommands } from "./completions.ts";
 import { type ConnectRequest, createConnectCommand } from "./connect-command.ts";
@@ -92,7 +92,7 @@ export async function runProgram(
 
 function expand(program: Command, words: readonly string[]): string[] {
   try {
-    const expanded = expandAbbreviations(program, shieldNegated(words));
+    const expanded = expandAbbreviations(program, escapeNegatedWords(words));
     // Expansion has moved flags that preceded a command behind it, so a leading flag means that the
     // command is missing.
     const [first = ""] = expanded;

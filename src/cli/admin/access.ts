@@ -5,13 +5,19 @@ import { RESTRICTION_KINDS, ROLE_NAMES, type Role } from "#core/model/role-names
 import { describeRights } from "#security/permissions/grants";
 import { describeRestrictions } from "#security/permissions/limits";
 import { parseRate, RATE_FORM } from "#security/permissions/rate";
-import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
+import {
+  type CommandRun,
+  changingCommand,
+  commandGroup,
+  watchedCommand,
+  withAction,
+} from "../command.ts";
 import { authorityCommands } from "./authority.ts";
 import {
+  BACK_UP_KEY_ADVICE,
   certificateCommand,
   createAuthority,
   inviteCommand,
-  KEEP_KEY,
   replaceAuthority,
   revokeCertificates,
 } from "./certificates.ts";
@@ -52,22 +58,22 @@ function initCommand(): Command {
         "replace the authority, if its ca.key is lost; tokens stay",
       ).conflicts("tokenOnly"),
     );
-  return runs<InitOptions>(command, async (run) => {
+  return withAction<InitOptions>(command, async (run) => {
     if (run.options.newAuthority === true) return await replaceAuthority(run);
     const { name, tokenOnly = false, dryRun } = run.options;
     const plan = { name, roles: ["admin"] };
-    const question = "From now on the admin API and the console need a token. Go on?";
+    const prompt = "From now on the admin API and the console need a token. Go on?";
     if (dryRun === true) {
       run.report({ ...plan, dry_run: true }, `Would create "${name}"`);
       return 0;
     }
     // The prompt is shown without a plan, so that the token is the only output that scripts read.
-    await run.confirm(question);
+    await run.confirm(prompt);
     const authority = tokenOnly ? undefined : await createAuthority(run);
     const { ca, is_new: isNew = false, has_tokens: hasTokens = false } = authority ?? {};
     if (isNew) {
       run.note(
-        `Clients have to trust ${ca}. ${KEEP_KEY}. The node uses its certificate from the next ` +
+        `Clients have to trust ${ca}. ${BACK_UP_KEY_ADVICE}. The node uses its certificate from the next ` +
           "start on: with --require-protection it refuses plain text, without it takes both",
       );
     }
@@ -97,7 +103,7 @@ function createCommand(): Command {
     .option("--key <pattern>", 'only keys like this, such as "user-*"; repeatable', repeated)
     .option("--rate <rate>", "requests that each node takes, such as 100/s or 30/m", checkRate)
     .option("--expires <duration>", "how long it is valid, such as 90d; always when left out");
-  return runs<CreateOptions>(command, async (run) => {
+  return withAction<CreateOptions>(command, async (run) => {
     const [name = ""] = run.parameters;
     const { role: roles, rate, expires, dryRun } = run.options;
     const patterns = Object.fromEntries(
@@ -110,8 +116,8 @@ function createCommand(): Command {
     if (dryRun === true) {
       const limited = limitsText(limits);
       const text = `Would create "${name}" with ${rolesText(roles)}`;
-      const facts = { name, roles, limits, dry_run: true };
-      run.report(facts, limited === "" ? text : `${text}, limited to ${limited}`);
+      const plan = { name, roles, limits, dry_run: true };
+      run.report(plan, limited === "" ? text : `${text}, limited to ${limited}`);
       return 0;
     }
     return await create(run, { name, roles, limits, expires_in: expires });
@@ -132,7 +138,7 @@ function limitsText(limits: TokenLimits = {}): string {
   return [describeRestrictions(limits), rate].filter((text) => text !== "").join(", ");
 }
 
-async function create(run: Run, body: object, more: object = {}): Promise<0> {
+async function create(run: CommandRun, body: object, more: object = {}): Promise<0> {
   const created = await run.client.call<CreatedToken>(TOKENS, { method: "POST", body });
   run.report({ ...created, ...more }, () => created.token);
   run.note(
@@ -144,7 +150,7 @@ async function create(run: Run, body: object, more: object = {}): Promise<0> {
 
 function listCommand(): Command {
   const command = watchedCommand("list", "list the tokens, and who has signed in").alias("ls");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const answer = await run.client.call<TokenList>(TOKENS);
     const { tokens, sessions = [] } = answer;
     const tableOf = (title: string, rows: readonly TokenReply[]) =>
@@ -172,12 +178,12 @@ function revokeCommand(): Command {
     .argument("<name>", "as `stet access list` shows it")
     .option("--open", "even the last one: the admin API is open to everyone again")
     .option("--certificate", "no token, but the certificates of the node or tool with this name");
-  return runs<{ readonly open?: true; readonly certificate?: true }>(command, async (run) => {
+  return withAction<{ readonly open?: true; readonly certificate?: true }>(command, async (run) => {
     const [name = ""] = run.parameters;
     const { open = false, certificate } = run.options;
     if (certificate === true) return await revokeCertificates(run, name);
-    const question = `Revoke the access of "${name}"?`;
-    if (!(await run.agreeTo({ name }, () => `Would revoke "${name}"`, question))) return 0;
+    const prompt = `Revoke the access of "${name}"?`;
+    if (!(await run.agreeTo({ name }, () => `Would revoke "${name}"`, prompt))) return 0;
     const path = TOKENS + urlPath`/${name}`;
     await run.client.call(path, { method: "DELETE", query: { open } });
     run.report({ name }, `"${name}" is revoked`);

@@ -30,7 +30,7 @@ export interface AdminAddress {
   readonly folder: string;
 }
 
-export type Variables = Readonly<Record<string, string | undefined>>;
+export type EnvironmentVariables = Readonly<Record<string, string | undefined>>;
 
 type Warn = (text: string) => void;
 
@@ -45,10 +45,10 @@ const INGRESS_PORT = 8_080;
  */
 export function findAdmin(
   flags: AddressFlags,
-  variables: Variables,
+  variables: EnvironmentVariables,
   warn: Warn = () => undefined,
 ): AdminAddress {
-  const given = withFileBeside(variables, warn);
+  const given = withDotEnv(variables, warn);
   const folder = given["RESTATE_CLI_CONFIG_HOME"] ?? join(homedir(), ".config", "restate");
   const environment =
     flags.environment ??
@@ -88,12 +88,12 @@ export function findAdmin(
 }
 
 /** Stands for the admin API in a list of targets. The other targets are addresses of node ports. */
-export const ADMIN = Symbol("the admin API");
+export const ADMIN_TARGET = Symbol("the admin API");
 /** A destination for operator requests: the address of a node port, or the admin API. */
-export type Place = string | typeof ADMIN;
+export type OperatorTarget = string | typeof ADMIN_TARGET;
 
 /** The flags that select the targets of an operator command. */
-export interface PlaceFlags extends AddressFlags {
+export interface TargetFlags extends AddressFlags {
   /** Addresses of node ports, separated by commas. */
   readonly address?: string;
   /** Set by commands that must work before a cluster exists, or when it has lost its majority. */
@@ -101,29 +101,34 @@ export interface PlaceFlags extends AddressFlags {
 }
 
 /** The node port of a local node with default settings. */
-const NODE_HERE = "http://127.0.0.1:5122";
+const LOCAL_NODE_PORT = "http://127.0.0.1:5122";
 /** Matches the admin API of a local node with default settings. */
-const ADMIN_HERE = /^http:\/\/(localhost|127\.0\.0\.1|\[::1\]):9070\/?$/;
+const LOCAL_ADMIN_URL = /^http:\/\/(localhost|127\.0\.0\.1|\[::1\]):9070\/?$/;
 
 /**
  * Returns the targets that an operator command tries, in order. If the user named a target, there
  * is no fallback, since that could reach another cluster.
  */
-export function findPlaces(flags: PlaceFlags, variables: Variables): readonly Place[] {
-  if ((flags.admin ?? flags.environment) !== undefined) return [ADMIN];
+export function findOperatorTargets(
+  flags: TargetFlags,
+  variables: EnvironmentVariables,
+): readonly OperatorTarget[] {
+  if ((flags.admin ?? flags.environment) !== undefined) return [ADMIN_TARGET];
   const address = flags.address ?? (variables["STET_ADDRESS"] || undefined);
   if (address !== undefined) {
     const given = splitList([address]);
     if (given.length === 0) throw usageError("--address names no node");
     return given;
   }
-  if (flags.nodePort === "only") return [NODE_HERE];
-  if (!ADMIN_HERE.test(findAdmin(flags, variables).admin)) return [ADMIN];
-  return flags.nodePort === "first" ? [NODE_HERE, ADMIN] : [ADMIN, NODE_HERE];
+  if (flags.nodePort === "only") return [LOCAL_NODE_PORT];
+  if (!LOCAL_ADMIN_URL.test(findAdmin(flags, variables).admin)) return [ADMIN_TARGET];
+  return flags.nodePort === "first"
+    ? [LOCAL_NODE_PORT, ADMIN_TARGET]
+    : [ADMIN_TARGET, LOCAL_NODE_PORT];
 }
 
 /** Adds the variables of a `.env` file in the working directory. Empty variables count as unset. */
-function withFileBeside(variables: Variables, warn: Warn): Variables {
+function withDotEnv(variables: EnvironmentVariables, warn: Warn): EnvironmentVariables {
   // Python projects often have a folder of this name.
   const isFolder = existsSync(".env/");
   const beside = parseEnv((isFolder ? undefined : readOptional(".env", { warn })) ?? "");
@@ -137,13 +142,13 @@ interface EnvironmentSettings {
   readonly bearer_token?: string;
 }
 
-interface Reading {
+interface ReadOptions {
   readonly warn: Warn;
   /** The user has named the file, so it should exist. */
   readonly isNamed?: boolean;
 }
 
-function readEnvironment(file: string, name: string, reading: Reading): EnvironmentSettings {
+function readEnvironment(file: string, name: string, reading: ReadOptions): EnvironmentSettings {
   const text = readOptional(file, reading) ?? "";
   try {
     const { [name]: settings = {} } = parseToml(text) as Record<string, EnvironmentSettings>;
@@ -153,7 +158,7 @@ function readEnvironment(file: string, name: string, reading: Reading): Environm
   }
 }
 
-function readOptional(path: string, { warn, isNamed }: Reading): string | undefined {
+function readOptional(path: string, { warn, isNamed }: ReadOptions): string | undefined {
   let bytes: Uint8Array;
   try {
     bytes = readFileSync(path);

@@ -3,16 +3,16 @@ import { parseJsonKeepingText, printJson } from "#base/json-text";
 import type { InvocationList } from "#core/api-types/lists";
 import { type ErrorCode, findErrorDefinition } from "#core/errors/index";
 import {
+  connectionFailureReason,
   EXIT_FORBIDDEN,
   EXIT_NETWORK,
   EXIT_NOT_FOUND,
   EXIT_SERVER,
   type ExitCode,
   OperatorError,
-  reasonOf,
 } from "../operator/operator-error.ts";
-import type { Variables } from "./admin-address.ts";
-import { ownCertificate } from "./own-certificate.ts";
+import type { EnvironmentVariables } from "./admin-address.ts";
+import { loadClientTlsOptions } from "./own-certificate.ts";
 
 /** Connection settings for the admin API. */
 export interface AdminClientOptions {
@@ -22,13 +22,13 @@ export interface AdminClientOptions {
   readonly connectTimeoutMs: number;
   readonly timeoutMs: number;
   /** Extends the timeout of a SQL query for as long as the node responds to probes. */
-  readonly isPatient?: boolean;
+  readonly extendsQueryTimeout?: boolean;
   /** Receives a status text while a query waits, and an empty string when the query ends. */
   readonly onWaiting?: (text: string) => void;
   /** Skips the verification of the server's certificate. */
-  readonly trustsAnyone: boolean;
+  readonly skipsTlsVerify: boolean;
   /** Environment variables, which may name certificate files. */
-  readonly variables: Variables;
+  readonly variables: EnvironmentVariables;
   /** Receives a log line for each response. */
   readonly onAnswer?: (line: string) => void;
 }
@@ -60,17 +60,17 @@ export interface AdminRequest {
   /**
    * A probe that runs periodically. When it resolves, the node is alive and the timeout restarts.
    */
-  readonly isAtWork?: () => Promise<void>;
+  readonly probe?: () => Promise<void>;
   /** Aborts the request. */
   readonly signal?: AbortSignal | undefined;
 }
 
 const JSON_TYPE = "application/json";
 /** Larger than any page of results. */
-const ANSWER_BYTES_MAX = 512 * 1_024 * 1_024;
-/** Number of liveness probes per timeout period. `ASKS_MAX` limits their total for a request. */
-const ASKS_PER_TIMEOUT = 6;
-const ASKS_MAX = 900;
+const RESPONSE_BYTES_MAX = 512 * 1_024 * 1_024;
+/** Number of liveness probes per timeout period. `PROBES_MAX` limits their total for a request. */
+const PROBES_PER_TIMEOUT = 6;
+const PROBES_MAX = 900;
 
 /**
  * HTTP client for the admin API of a node. It adds the token, enforces timeouts, and turns error
@@ -154,19 +154,19 @@ export class AdminClient {
    * may have to build its index first, which takes longer.
    */
   async query(query: string, accept = JSON_TYPE, sink?: AdminRequest["sink"]): Promise<Buffer> {
-    const { isPatient = false, onWaiting } = this.#options;
+    const { extendsQueryTimeout: isPatient = false, onWaiting } = this.#options;
     const request = { method: "POST", body: { query }, accept, sink } as const;
     if (!isPatient) return this.fetch("/query", request);
     const onPiece = (): void => undefined;
     try {
-      return await this.fetch("/query", { ...request, onPiece, isAtWork: () => this.#askAbout() });
+      return await this.fetch("/query", { ...request, onPiece, probe: () => this.#probe() });
     } finally {
       onWaiting?.("");
     }
   }
 
   /** Probes the node, and reports whether the query is waiting for the index or is running. */
-  async #askAbout(): Promise<void> {
+  async #probe(): Promise<void> {
     const query = { limit: 1, wait: "0s" };
     try {
       const { indexing } = await this.call<Pick<InvocationList, "indexing">>("/stet/invocations", {
@@ -176,7 +176,7 @@ export class AdminClient {
       this.#options.onWaiting?.(indexing ? `indexing: ${percent} %` : "busy with the query");
     } catch (error) {
       // An error response also proves that the node is alive.
-      if (SILENCE.has((error as OperatorError).code)) throw error;
+      if (NO_RESPONSE_CODES.has((error as OperatorError).code)) throw error;
     }
   }
 
@@ -220,7 +220,7 @@ export class AdminClient {
 
   /** Opens a request, and loads only the HTTP or HTTPS module that the address needs. */
   async #open(path: string, options: RequestOptions): Promise<ClientRequest> {
-    const { url, trustsAnyone, variables } = this.#options;
+    const { url, skipsTlsVerify: trustsAnyone, variables } = this.#options;
     const socketPath = /^unix:(?:\/\/)?(\/.*)$/.exec(url)?.[1];
     if (socketPath !== undefined) {
       const { request } = await import("node:http");
@@ -238,13 +238,13 @@ export class AdminClient {
       import("#platform/outbound/index"),
     ]);
     trustSystemCertificates(variables);
-    const own = await ownCertificate(variables);
+    const own = await loadClientTlsOptions(variables);
     return request(target, { ...options, ...own, rejectUnauthorized: !trustsAnyone });
   }
 
   async #exchange(
     request: ClientRequest,
-    { body, onPiece, sink, isAtWork, timeoutMs = this.timeoutMs }: AdminRequest,
+    { body, onPiece, sink, probe, timeoutMs = this.timeoutMs }: AdminRequest,
   ): Promise<{ readonly answer: IncomingMessage; readonly bytes: Buffer }> {
     const { connectTimeoutMs } = this.#options;
     const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
@@ -252,7 +252,7 @@ export class AdminClient {
     const connecting = setTimeout(() => {
       request.destroy(new Error(`no connection within ${connectTimeoutMs} ms`));
     }, connectTimeoutMs);
-    const stopAsking = keepAsking(isAtWork, timeoutMs / ASKS_PER_TIMEOUT, () => whole.refresh());
+    const stopProbing = startProbing(probe, timeoutMs / PROBES_PER_TIMEOUT, () => whole.refresh());
     request.once("socket", (socket) => {
       if (socket.connecting) socket.once("connect", () => clearTimeout(connecting));
       else clearTimeout(connecting);
@@ -276,7 +276,7 @@ export class AdminClient {
       }
       return { answer, bytes: await readAll(answer, onChunk) };
     } finally {
-      stopAsking();
+      stopProbing();
       clearTimeout(whole);
       clearTimeout(connecting);
     }
@@ -284,17 +284,17 @@ export class AdminClient {
 }
 
 /** Probes periodically whether a node is alive. The returned function stops the probes. */
-function keepAsking(
-  isAtWork: (() => Promise<void>) | undefined,
+function startProbing(
+  probe: (() => Promise<void>) | undefined,
   everyMs: number,
   onYes: () => void,
 ): () => void {
-  if (isAtWork === undefined) return () => undefined;
-  let askCount = 0;
+  if (probe === undefined) return () => undefined;
+  let probeCount = 0;
   let isOver = false;
   const timer = setInterval(async () => {
-    if (++askCount > ASKS_MAX) return;
-    const isYes = await isAtWork().then(
+    if (++probeCount > PROBES_MAX) return;
+    const isYes = await probe().then(
       () => true,
       () => false,
     );
@@ -311,8 +311,8 @@ async function readAll(answer: IncomingMessage, onChunk: (chunk: Buffer) => void
   let length = 0;
   for await (const chunk of answer) {
     length += (chunk as Buffer).length;
-    if (length > ANSWER_BYTES_MAX) {
-      const words = `The answer has more than ${ANSWER_BYTES_MAX} bytes`;
+    if (length > RESPONSE_BYTES_MAX) {
+      const words = `The answer has more than ${RESPONSE_BYTES_MAX} bytes`;
       throw new OperatorError("REFUSED", words, { advice: "Ask for fewer rows, with LIMIT" });
     }
     chunks.push(chunk as Buffer);
@@ -322,7 +322,7 @@ async function readAll(answer: IncomingMessage, onChunk: (chunk: Buffer) => void
 }
 
 /** Error codes that mean that a node is unreachable or unresponsive. */
-const SILENCE: ReadonlySet<string> = new Set(["NODE_UNREACHABLE", "CALL_TIMED_OUT"]);
+const NO_RESPONSE_CODES: ReadonlySet<string> = new Set(["NODE_UNREACHABLE", "CALL_TIMED_OUT"]);
 
 /**
  * Builds the error for a timeout. The node accepted the connection, so the error does not advise
@@ -334,11 +334,16 @@ function tooSlow(url: string, timeoutMs: number): OperatorError {
 }
 
 function unreachable(url: string, error: Error): OperatorError {
-  return new OperatorError("NODE_UNREACHABLE", `Nothing answers at ${url}: ${reasonOf(error)}`, {
-    exitCode: EXIT_NETWORK,
-    cause: error,
-    advice: "Start a node, or name the admin API of another one with --admin or RESTATE_ADMIN_URL",
-  });
+  return new OperatorError(
+    "NODE_UNREACHABLE",
+    `Nothing answers at ${url}: ${connectionFailureReason(error)}`,
+    {
+      exitCode: EXIT_NETWORK,
+      cause: error,
+      advice:
+        "Start a node, or name the admin API of another one with --admin or RESTATE_ADMIN_URL",
+    },
+  );
 }
 
 type Row = Readonly<Record<string, unknown>>;

@@ -3,11 +3,11 @@ import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import { listPending, type RenewalStatus } from "#security/ca/renewal-status";
 import {
+  type CommandRun,
   changingCommand,
   commandGroup,
-  type Run,
-  runs,
   watchedCommand,
+  withAction,
   withRequestTimeout,
 } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
@@ -20,19 +20,19 @@ const STEPS = {
   renew: {
     description: "begin a renewal: nodes trust a new authority beside the present one",
     plan: "The nodes will trust a new authority as well. Clients and tools keep working",
-    question: "Create the next authority?",
+    prompt: "Create the next authority?",
   },
   switch: {
     description: "let the new authority issue certificates, first those of all nodes",
     plan:
       "The nodes will get certificates of the new authority. Clients that lack the new ca.crt " +
       "cannot connect from then on, and unused join tokens stop working",
-    question: "Do all clients have the new ca.crt?",
+    prompt: "Do all clients have the new ca.crt?",
   },
   retire: {
     description: "end a renewal: nodes stop trusting the old authority",
     plan: "The nodes will refuse all certificates of the old authority, and its key is deleted",
-    question: "Do all tools have new certificates?",
+    prompt: "Do all tools have new certificates?",
   },
 } as const;
 
@@ -47,7 +47,7 @@ export function authorityCommands(): Command {
 
 function statusCommand(): Command {
   const command = watchedCommand("status", "show the authority, and how far its renewal is");
-  return runs(withRequestTimeout(command, TIMEOUT), async (run) => {
+  return withAction(withRequestTimeout(command, TIMEOUT), async (run) => {
     const status = await run.client.call<RenewalStatus>(AUTHORITY);
     run.report(status, () => render(run, status));
     if (status.step !== "none") run.note(whatIsNext(status));
@@ -55,10 +55,10 @@ function statusCommand(): Command {
 }
 
 function stepCommand(step: keyof typeof STEPS): Command {
-  const { description, plan, question } = STEPS[step];
+  const { description, plan, prompt } = STEPS[step];
   const command = withRequestTimeout(changingCommand(step, description), TIMEOUT);
-  return runs<{ readonly force?: true }>(command, async (run) => {
-    if (!(await run.agreeTo({ step }, () => plan, question))) return 0;
+  return withAction<{ readonly force?: true }>(command, async (run) => {
+    if (!(await run.agreeTo({ step }, () => plan, prompt))) return 0;
     const request = { method: "POST", body: { force: run.options.force } } as const;
     const status = await run.client.call<RenewalStatus>(AUTHORITY + urlPath`/${step}`, request);
     const pending = listPending(status);
@@ -72,7 +72,10 @@ function stepCommand(step: keyof typeof STEPS): Command {
   });
 }
 
-function render(run: Run, { authorities, nodes, tools_to_replace: tools }: RenewalStatus): string {
+function render(
+  run: CommandRun,
+  { authorities, nodes, tools_to_replace: tools }: RenewalStatus,
+): string {
   const authorityRows = authorities.map(({ name, expires_at: end }, index) => [
     name,
     index === 0 ? "issues" : "is trusted",

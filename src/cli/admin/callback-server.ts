@@ -6,7 +6,7 @@ import { OperatorError } from "../operator/operator-error.ts";
 type Query = Readonly<Record<string, string>>;
 
 /** A local HTTP server that waits for an identity provider to redirect the browser back. */
-export interface Callback {
+export interface LoginCallbackServer {
   /** The base URL that replaces the admin API's address in the redirect. */
   readonly address: string;
   /**
@@ -21,7 +21,7 @@ const PATH = "/stet/access/callback";
 const WAIT_MS_MAX = 600_000;
 
 /** @throws OperatorError if the port is in use */
-export async function awaitCallback(port: number): Promise<Callback> {
+export async function startCallbackServer(port: number): Promise<LoginCallbackServer> {
   const { promise, resolve, reject } = Promise.withResolvers<{
     readonly query: Query;
     readonly response: ServerResponse;

@@ -5,13 +5,19 @@ import { urlPath } from "#base/url-path";
 import type { KnownNote, ProblemCause, Summary } from "#core/api-types/lists";
 import type { FailingSchedule, Outlook } from "#core/api-types/overview";
 import type { KnownCauseList } from "#core/api-types/saved-views";
-import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
+import {
+  type CommandRun,
+  changingCommand,
+  commandGroup,
+  watchedCommand,
+  withAction,
+} from "../command.ts";
 import { notFound } from "../operator/operator-error.ts";
-import { askIndex } from "./invocations/list-page.ts";
+import { queryIndex } from "./invocations/list-page.ts";
 import { inScope } from "./scope-option.ts";
 
 /** A row of the list: a cause, or a failing schedule. */
-interface Line {
+interface CauseRow {
   readonly fingerprint: string;
   readonly state: string;
   readonly count: number;
@@ -34,7 +40,7 @@ export function causesCommands(): Command {
 
 function listCommand(): Command {
   const description = "list the causes with their trend, and the latest changes";
-  return runs(watchedCommand("list", description).alias("ls"), async (run) => {
+  return withAction(watchedCommand("list", description).alias("ls"), async (run) => {
     const { summary, outlook, lines } = await readCauses(run);
     const { sentence, causes, indexing } = summary;
     const { failing_schedules, stalls = [], changes } = outlook;
@@ -60,7 +66,7 @@ function markCommand(): Command {
     .argument("<cause>", "as `stet causes list` shows it, or its beginning")
     .argument("<note>", "what the others should know")
     .option("--for <duration>", "how long the mark stays", "30d");
-  return runs<{ readonly for: string }>(command, async (run) => {
+  return withAction<{ readonly for: string }>(command, async (run) => {
     const { fingerprint, target } = await requireCause(run);
     const body = { note: run.parameters[1], for: run.options.for };
     if (run.options.dryRun === true) {
@@ -77,7 +83,7 @@ function unmarkCommand(): Command {
     "<cause>",
     "as `stet causes list` shows it, or its beginning",
   );
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     // A mark can outlive its cause, so search the marks instead of the current causes.
     const { known_causes } = await run.client.call<KnownCauseList>("/stet/known-causes");
     const { fingerprint } = pick(known_causes, run, "known cause");
@@ -90,9 +96,9 @@ function unmarkCommand(): Command {
   });
 }
 
-async function readCauses(run: Run) {
+async function readCauses(run: CommandRun) {
   const [summary, outlook] = await Promise.all([
-    askIndex<Summary>(run, "/stet/summary"),
+    queryIndex<Summary>(run, "/stet/summary"),
     run.client.call<Outlook>("/stet/outlook"),
   ]);
   const causes = [...(outlook.stalls ?? []), ...summary.causes];
@@ -100,7 +106,7 @@ async function readCauses(run: Run) {
   return { summary, outlook, lines };
 }
 
-function lineOf(cause: ProblemCause): Line {
+function lineOf(cause: ProblemCause): CauseRow {
   const { service, key, handler, step, message, held_by } = cause;
   const why =
     held_by === null || cause.stalled ? [step, message] : [`behind ${handler} ${held_by}`];
@@ -109,19 +115,19 @@ function lineOf(cause: ProblemCause): Line {
   return { ...cause, state, target, why: why.filter(Boolean).join(": ") };
 }
 
-function scheduleLineOf(schedule: FailingSchedule): Line {
+function scheduleLineOf(schedule: FailingSchedule): CauseRow {
   const { name, is_stopped, failures_in_row: count, reason } = schedule;
   const state = is_stopped ? "stopped" : "failing";
   return { ...schedule, state, count, target: `schedule ${name}`, trend: "", why: reason ?? "" };
 }
 
-async function requireCause(run: Run): Promise<Line> {
+async function requireCause(run: CommandRun): Promise<CauseRow> {
   return pick((await readCauses(run)).lines, run, "cause");
 }
 
 function pick<T extends { readonly fingerprint: string }>(
   all: readonly T[],
-  run: Run,
+  run: CommandRun,
   noun: string,
 ) {
   const [given = ""] = run.parameters;

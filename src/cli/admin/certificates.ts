@@ -11,7 +11,7 @@ import type {
   ReplacedAuthority,
 } from "#core/api-types/access";
 import { ROLE_NAMES, type Role } from "#core/model/role-names";
-import { changingCommand, type Run, runs } from "../command.ts";
+import { type CommandRun, changingCommand, withAction } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
 import { roleOption } from "./role-option.ts";
 
@@ -19,18 +19,19 @@ const WITHOUT_ROLE =
   "Without --role, the certificate is an admin's on the node port: it can change the cluster, " +
   "create tokens and destroy keys. Prometheus needs only --role metrics";
 
-export const KEEP_KEY = "Keep a copy of the ca.key beside it in a safe place: no backup has it";
+export const BACK_UP_KEY_ADVICE =
+  "Keep a copy of the ca.key beside it in a safe place: no backup has it";
 
 const AUTHORITY = "/stet/access/authority";
 const REVOKED = "/stet/access/revoked-certificates";
 
 /** Creates the certificate authority on the node that receives the request, unless one exists. */
-export function createAuthority({ client }: Run): Promise<CreatedAuthority> {
+export function createAuthority({ client }: CommandRun): Promise<CreatedAuthority> {
   return client.call<CreatedAuthority>(AUTHORITY, { method: "POST", body: {} });
 }
 
 /** Replaces the certificate authority of a cluster whose `ca.key` is lost. */
-export async function replaceAuthority(run: Run): Promise<0> {
+export async function replaceAuthority(run: CommandRun): Promise<0> {
   const plan =
     "This node gets a new authority. The other nodes cannot connect to it until you have " +
     "restarted them with new join tokens, and clients have to trust the new ca.crt";
@@ -38,7 +39,7 @@ export async function replaceAuthority(run: Run): Promise<0> {
   const request = { method: "PUT", body: {} } as const;
   const { ca } = await run.client.call<ReplacedAuthority>(AUTHORITY, request);
   run.report({ ca }, () => `The certificate of the new authority is ${ca}`);
-  run.note(`${KEEP_KEY}. Then run "stet access invite" for each other node`);
+  run.note(`${BACK_UP_KEY_ADVICE}. Then run "stet access invite" for each other node`);
   return 0;
 }
 
@@ -46,7 +47,7 @@ export function inviteCommand(): Command {
   const command = changingCommand("invite", "let a new node into a protected cluster")
     .argument("<node>", "its node-name")
     .option("--expires <duration>", "how long the join token works", "1h");
-  return runs<{ readonly expires: string }>(command, async (run) => {
+  return withAction<{ readonly expires: string }>(command, async (run) => {
     const [node = ""] = run.parameters;
     const { expires, dryRun } = run.options;
     if (dryRun === true) {
@@ -72,7 +73,7 @@ export function certificateCommand(): Command {
     .argument("<name>", "who has it; the files are <name>.crt and <name>.key")
     // The ingress does not request client certificates, so the role `caller` is not offered.
     .addOption(roleOption(ROLE_NAMES.filter((role) => role !== "caller")));
-  return runs<{ readonly role?: readonly Role[] }>(command, async (run) => {
+  return withAction<{ readonly role?: readonly Role[] }>(command, async (run) => {
     const [name = ""] = run.parameters;
     const roles = run.options.role && [...new Set(run.options.role)];
     if (roles === undefined) run.note(WITHOUT_ROLE);
@@ -111,9 +112,9 @@ export function certificateCommand(): Command {
  * Revokes the certificates of a node or tool. The cluster closes its connections and accepts no new
  * ones.
  */
-export async function revokeCertificates(run: Run, name: string): Promise<0> {
-  const question = `Revoke all certificates of "${name}"? Its connections end at once.`;
-  if (!(await run.agreeTo({ name }, () => `Would revoke "${name}"`, question))) return 0;
+export async function revokeCertificates(run: CommandRun, name: string): Promise<0> {
+  const prompt = `Revoke all certificates of "${name}"? Its connections end at once.`;
+  if (!(await run.agreeTo({ name }, () => `Would revoke "${name}"`, prompt))) return 0;
   await run.client.call(REVOKED, { method: "POST", body: { name } });
   run.report({ name }, `The certificates of "${name}" are revoked`);
   return 0;

@@ -11,9 +11,9 @@ import type {
 import type { ServiceList } from "#core/api-types/registry";
 import {
   adminCommand,
+  type CommandRun,
   commandGroup,
-  type Run,
-  runs,
+  withAction,
   withConfirmation,
   withRequestTimeout,
 } from "../command.ts";
@@ -63,7 +63,7 @@ function enableCommand(): Command {
     .addOption(new Option("--no-export", "stop exporting").conflicts(["exportTo", "exportAt"]))
     .option("--open-ingress", "let everyone who reaches the ingress read the feed over gRPC")
     .option("--no-open-ingress", "serve it there only with tokens, as at first");
-  return runs<EnableOptions>(withRequestTimeout(command, "60s"), async (run) => {
+  return withAction<EnableOptions>(withRequestTimeout(command, "60s"), async (run) => {
     const { service, allServices, retention, maxSize, openIngress, kafka } = run.options;
     const body = {
       services: allServices ? null : service,
@@ -83,7 +83,7 @@ function enableCommand(): Command {
  * Warns about unknown service names. They are not refused, since the services may be registered
  * later.
  */
-async function warnOfUnknown(run: Run, names: readonly string[]): Promise<void> {
+async function warnOfUnknown(run: CommandRun, names: readonly string[]): Promise<void> {
   const { services } = await run.client.call<ServiceList>("/services");
   for (const name of names.filter((each) => !services.some((known) => known.name === each))) {
     run.note(`Warning: no service "${name}" is registered, so the feed has no changes of it`);
@@ -109,7 +109,7 @@ function topicOf(text: string | undefined): object | undefined {
 async function exportOf({
   options,
   client,
-}: Run<EnableOptions>): Promise<object | null | undefined> {
+}: CommandRun<EnableOptions>): Promise<object | null | undefined> {
   const { exportTo, exportAt } = options;
   if (options.export === false) return null;
   if (exportTo === undefined && exportAt === undefined) return undefined;
@@ -122,13 +122,13 @@ async function exportOf({
 
 function statusCommand(): Command {
   const command = adminCommand("status", "show the settings, and how far Kafka and the export are");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     await report(run, await run.client.call<FeedStatus>(PATH));
     return 0;
   });
 }
 
-async function report(run: Run, status: FeedStatus): Promise<void> {
+async function report(run: CommandRun, status: FeedStatus): Promise<void> {
   const { formatByteSize } = await import("#platform/config/index");
   run.report(status, () => {
     if (!status.enabled) return 'The change feed is off. Turn it on with "stet change-feed enable"';
@@ -166,7 +166,7 @@ function followCommand(): Command {
     .option("--service <names...>", "only these services")
     .option("--cursor-file <path>", "keep the cursor here, and continue from it if it exists")
     .option("--once", "end after the newest change");
-  return runs<FollowOptions>(command, async (run) => {
+  return withAction<FollowOptions>(command, async (run) => {
     const { from, service, cursorFile, once } = run.options;
     const warn = (text: string) => run.terminal.note(text);
     const saved = cursorFile === undefined ? undefined : await readCursor(cursorFile, from, warn);
@@ -177,8 +177,8 @@ function followCommand(): Command {
       try {
         // The first request does not long-poll, so that "now" resolves to a cursor before anything
         // can fail.
-        const asked = { ...query, cursor, ...(state === "new" && { wait: undefined }) };
-        page = await run.client.fetch(`${PATH}/changes`, { query: asked });
+        const pageQuery = { ...query, cursor, ...(state === "new" && { wait: undefined }) };
+        page = await run.client.fetch(`${PATH}/changes`, { query: pageQuery });
       } catch (error) {
         const isInvalid = error instanceof OperatorError && error.code === "INVALID_ARGUMENT";
         if (isInvalid && cursorFile && cursor === saved) throw damagedCursor(cursorFile);
@@ -203,7 +203,7 @@ function followCommand(): Command {
 
 function exportCommand(): Command {
   const command = adminCommand("export", "write the changes that are in no Parquet file yet, now");
-  return runs(withRequestTimeout(command, "5m"), async (run) => {
+  return withAction(withRequestTimeout(command, "5m"), async (run) => {
     const files: ExportedFile[] = [];
     let until: string | undefined;
     do {
@@ -223,7 +223,7 @@ function exportCommand(): Command {
 
 function skipLostCommand(): Command {
   const command = adminCommand("skip-lost", "let Kafka and the export go on after lost changes");
-  return runs(withConfirmation(command), async (run) => {
+  return withAction(withConfirmation(command), async (run) => {
     await run.confirm("The destinations will never get the changes that they lost. Go on?");
     const answer = await run.client.call<SkippedChanges>(`${PATH}/skip-lost`, {
       method: "POST",
@@ -235,7 +235,7 @@ function skipLostCommand(): Command {
 
 function disableCommand(): Command {
   const command = adminCommand("disable", "turn the feed off, and remove its changes and settings");
-  return runs(withConfirmation(command), async (run) => {
+  return withAction(withConfirmation(command), async (run) => {
     await run.confirm("This removes all kept changes, and no cursor stays valid. Go on?");
     await run.client.call(PATH, { method: "DELETE" });
     await report(run, { enabled: false });

@@ -11,7 +11,7 @@ import {
 import { dirname, resolve } from "node:path";
 import process from "node:process";
 import { decodeText } from "#base/decode-text";
-import { OperatorError, reasonOf, usageError } from "../operator/operator-error.ts";
+import { connectionFailureReason, OperatorError, usageError } from "../operator/operator-error.ts";
 import { type InputLimit, readInput } from "../read-input.ts";
 
 const LIMIT: InputLimit = { mibMax: 1, advice: "Check that it is the cursor file" };
@@ -61,7 +61,7 @@ export async function saveCursor(path: string, cursor: string): Promise<void> {
     renameSync(`${path}.new`, path);
     syncFolder(dirname(path));
   } catch (error) {
-    throw usageError(`Cannot write ${path}: ${reasonOf(error)}`);
+    throw usageError(`Cannot write ${path}: ${connectionFailureReason(error)}`);
   }
 }
 

@@ -8,14 +8,14 @@ import type { Command } from "commander";
 import { decodeText } from "#base/decode-text";
 import { parseJsonKeepingText } from "#base/json-text";
 import type { SetChange } from "#core/api-types/schedules";
-import { adminCommand, type Run, withConfirmation } from "../command.ts";
+import { adminCommand, type CommandRun, withConfirmation } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
 import { renderTable } from "../operator/table.ts";
 import { readInput } from "../read-input.ts";
 import { tomlToJson } from "./toml-to-json.ts";
 
 /** Describes the kind of entries that a file declares. */
-export interface SetKind {
+export interface DeclaredSetKind {
   /** The plural of this noun is the name of the list in the file. */
   readonly noun: "schedule" | "rule";
   /** The field that identifies an entry. */
@@ -31,7 +31,7 @@ export interface ApplyOptions {
 }
 
 /** The content of a file, without the name of its set. */
-export type Declaration = Readonly<Record<string, unknown>>;
+export type SetDeclaration = Readonly<Record<string, unknown>>;
 
 /** Maximum number of changes in the table. Further changes are only counted. */
 const SHOWN_MAX = 100;
@@ -39,7 +39,7 @@ const SHOWN_MAX = 100;
 const DAMAGED = "\uFFFD";
 
 /** Creates an `apply` command without an action. */
-export function applyingCommand({ noun }: SetKind): Command {
+export function applyingCommand({ noun }: DeclaredSetKind): Command {
   const purpose =
     `create and change ${noun}s as a file declares them; ` +
     "delete those that it no longer declares";
@@ -55,9 +55,9 @@ export function applyingCommand({ noun }: SetKind): Command {
 
 /** Reads the file, prompts for confirmation, calls `send` to apply it, and reports the changes. */
 export async function applyFile(
-  run: Run<ApplyOptions>,
-  kind: SetKind,
-  send: (set: string, body: Declaration) => Promise<readonly SetChange[]>,
+  run: CommandRun<ApplyOptions>,
+  kind: DeclaredSetKind,
+  send: (set: string, body: SetDeclaration) => Promise<readonly SetChange[]>,
 ): Promise<undefined> {
   const [file = ""] = run.parameters;
   const list = `${kind.noun}s`;
@@ -76,7 +76,7 @@ export async function applyFile(
     );
   }
   const changes = await send(set, declared).catch((error: unknown) => {
-    throw error instanceof OperatorError ? inWordsOfFile(error, kind, declared[list]) : error;
+    throw error instanceof OperatorError ? rewordForFile(error, kind, declared[list]) : error;
   });
   run.report({ changes }, () => describe(changes, kind, isDryRun));
 }
@@ -85,9 +85,9 @@ export async function applyFile(
  * Rewords an error of the admin API for the file's author: names entries instead of numbering them,
  * and drops references to the request body.
  */
-function inWordsOfFile(
+function rewordForFile(
   error: OperatorError,
-  { noun, key }: SetKind,
+  { noun, key }: DeclaredSetKind,
   entries: unknown,
 ): OperatorError {
   const { code, exitCode, message } = error;
@@ -95,15 +95,19 @@ function inWordsOfFile(
   const words = message
     .replace(/^Invalid request body: (Failed to deserialize .* target type: )?/, "")
     .replace(/^The field 'limits\./, "The field '")
-    .replace(/^(?:schedule|rule)s\[(\d+)\](\.|: )?/, (place, index: string) => {
+    .replace(/^(?:schedule|rule)s\[(\d+)\](\.|: )?/, (prefix, index: string) => {
       const name = Array.isArray(entries) ? entries[Number(index)]?.[key] : undefined;
-      return typeof name === "string" && name !== "" ? `${title} '${name}': ` : place;
+      return typeof name === "string" && name !== "" ? `${title} '${name}': ` : prefix;
     });
   return words === message ? error : new OperatorError(code, words, { exitCode });
 }
 
 /** Prints a table of the changed entries, and the number of unchanged entries. */
-function describe(changes: readonly SetChange[], { noun }: SetKind, isDryRun: boolean): string {
+function describe(
+  changes: readonly SetChange[],
+  { noun }: DeclaredSetKind,
+  isDryRun: boolean,
+): string {
   const different = changes.filter(({ change }) => change !== "unchanged");
   const same = changes.length - different.length;
   const rest = `${same === 1 ? `1 ${noun} is` : `${same} ${noun}s are`} as declared`;
@@ -119,14 +123,17 @@ function describe(changes: readonly SetChange[], { noun }: SetKind, isDryRun: bo
   return `${table}${more}${same === 0 ? "" : `\n\n${rest}`}`;
 }
 
-async function readDeclaration(file: string, { noun, keeps }: SetKind): Promise<Declaration> {
+async function readDeclaration(
+  file: string,
+  { noun, keeps }: DeclaredSetKind,
+): Promise<SetDeclaration> {
   const { text, damage } = decode(await readInput(file));
   const isJson = /^[{[]\s*(["{}\]]|$)/.test(text);
   try {
     const json = isJson ? text : tomlToJson(text);
     if (damage !== undefined && json.includes(DAMAGED)) throw damage;
     const whole = json.startsWith("[") ? `{"${noun}s":${json}}` : json;
-    return parseJsonKeepingText(whole, keeps) as Declaration;
+    return parseJsonKeepingText(whole, keeps) as SetDeclaration;
   } catch (error) {
     throw usageError(`"${file}" is no ${isJson ? "JSON" : "TOML"}: ${(error as Error).message}`);
   }

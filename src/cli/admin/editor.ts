@@ -6,11 +6,11 @@ import { join } from "node:path";
 import { decodeText, TextEncodingError } from "#base/decode-text";
 import type { ErrorCode } from "#core/errors/index";
 import { describeFailure, OperatorError, usageError } from "../operator/operator-error.ts";
-import type { Variables } from "./admin-address.ts";
+import type { EnvironmentVariables } from "./admin-address.ts";
 
 const FALLBACK = "vi";
 
-export interface EditedText<T> {
+export interface EditRequest<T> {
   readonly text: string;
   /** File extension, from which the editor detects the language. */
   readonly extension: string;
@@ -23,8 +23,8 @@ export interface EditedText<T> {
  * @throws OperatorError if the editor exits with an error, which is how the user cancels
  */
 export async function editText<T>(
-  { text, extension, use }: EditedText<T>,
-  variables: Variables,
+  { text, extension, use }: EditRequest<T>,
+  variables: EnvironmentVariables,
 ): Promise<T> {
   const { VISUAL: visual, EDITOR: editor, RESTATE_EDITOR: other } = variables;
   const command = visual || editor || other || FALLBACK;

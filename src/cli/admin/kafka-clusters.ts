@@ -3,11 +3,11 @@ import { urlPath } from "#base/url-path";
 import type { KafkaClusterList, KafkaClusterReply } from "#core/api-types/subscriptions";
 import {
   adminCommand,
+  type CommandRun,
   changingCommand,
   commandGroup,
-  type Run,
-  runs,
   watchedCommand,
+  withAction,
 } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
 import { editText } from "./editor.ts";
@@ -45,7 +45,7 @@ function listCommand(): Command {
     .alias("ls")
     .option("--source <uri>", "only those with a subscription that reads from there")
     .option("--sink <uri>", "only those with a subscription that calls this handler");
-  return runs<Filter>(command, async (run) => {
+  return withAction<Filter>(command, async (run) => {
     const answer = await findClusters(run);
     const rows = answer.clusters.map(({ name, properties, created_at: createdAt }) => [
       name,
@@ -62,7 +62,7 @@ interface Filter {
   readonly sink?: string;
 }
 
-async function findClusters({ client, options }: Run<Filter>) {
+async function findClusters({ client, options }: CommandRun<Filter>) {
   const all = await client.call<KafkaClusterList>("/kafka-clusters");
   const { source, sink } = options;
   if (source === undefined && sink === undefined) return all;
@@ -79,7 +79,7 @@ function createCommand(): Command {
     .argument("[key=value...]", "properties of librdkafka, such as bootstrap.servers=broker:9092")
     .option(...FROM_FILE)
     .option("--edit", "write the properties in your editor");
-  return runs<{ readonly fromFile?: string; readonly edit?: true }>(command, async (run) => {
+  return withAction<{ readonly fromFile?: string; readonly edit?: true }>(command, async (run) => {
     const [name = "", ...words] = run.parameters;
     const { fromFile, edit } = run.options;
     const given = {
@@ -103,7 +103,7 @@ function describeCommand(): Command {
   const command = adminCommand("describe", "show a cluster's properties and subscriptions")
     .alias("get")
     .argument("<name>", NAME);
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const cluster = await fetchCluster(run);
     const properties = run.table(["PROPERTY", "VALUE"], Object.entries(cluster.properties).sort());
     const heading = `Kafka cluster ${cluster.name}, created ${run.times.at(cluster.created_at)}`;
@@ -113,7 +113,7 @@ function describeCommand(): Command {
 
 function editCommand(): Command {
   const command = changingCommand("edit", "change a cluster's properties in your editor");
-  return runs(command.argument("<name>", NAME), async (run) => {
+  return withAction(command.argument("<name>", NAME), async (run) => {
     const cluster = await fetchCluster(run);
     return inEditor(run, cluster.properties, (edited) => update(run, cluster, edited));
   });
@@ -131,7 +131,7 @@ function patchCommand(): Command {
     .option("--set <key=value>", "set a property; may be repeated", collect)
     .option("--unset <key>", "remove a property; may be repeated", collect)
     .option(FROM_FILE[0], "replace all properties by those of a file, as with create");
-  return runs<PatchOptions>(command, async (run) => {
+  return withAction<PatchOptions>(command, async (run) => {
     const { set = [], unset = [], fromFile } = run.options;
     if (set.length + unset.length === 0 && fromFile === undefined) {
       throw usageError("Say what to change, with --set, --unset or --from-file");
@@ -151,10 +151,10 @@ function deleteCommand(): Command {
     .aliases(["rm", "remove"])
     .argument("<name>", NAME)
     .option("--force", "also if subscriptions, events or the change feed use it; they then wait");
-  return runs<{ readonly force?: true }>(command, async (run) => {
+  return withAction<{ readonly force?: true }>(command, async (run) => {
     const cluster = await fetchCluster(run);
-    const question = `Remove the Kafka cluster ${cluster.name}?`;
-    if (!(await run.agreeTo({ cluster }, () => readersOf(run, cluster), question))) return 0;
+    const prompt = `Remove the Kafka cluster ${cluster.name}?`;
+    if (!(await run.agreeTo({ cluster }, () => readersOf(run, cluster), prompt))) return 0;
     const query = run.options.force === true ? "?force=true" : "";
     await run.client.call(`${pathOf(cluster.name)}${query}`, { method: "DELETE" });
     run.report({ name: cluster.name }, `Kafka cluster ${cluster.name} is removed`);
@@ -166,17 +166,21 @@ function pathOf(name: string): string {
   return urlPath`/kafka-clusters/${name}`;
 }
 
-function fetchCluster({ client, parameters: [name = ""] }: Run): Promise<KafkaClusterReply> {
+function fetchCluster({ client, parameters: [name = ""] }: CommandRun): Promise<KafkaClusterReply> {
   return client.call<KafkaClusterReply>(`${pathOf(name)}?include_subscriptions=true`);
 }
 
-function readersOf(run: Run, { subscriptions = [] }: KafkaClusterReply): string {
+function readersOf(run: CommandRun, { subscriptions = [] }: KafkaClusterReply): string {
   if (subscriptions.length === 0) return "No subscription reads from it";
   const rows = subscriptions.map(({ id, source, sink }) => [id, source, sink]);
   return run.table(["SUBSCRIPTION", "SOURCE", "SINK"], rows);
 }
 
-function inEditor(run: Run, properties: Properties, use: (edited: Properties) => Promise<0>) {
+function inEditor(
+  run: CommandRun,
+  properties: Properties,
+  use: (edited: Properties) => Promise<0>,
+) {
   const text = EDITOR_HELP + printProperties(properties);
   return editText(
     { text, extension: "properties", use: (edited) => use(parseProperties(edited, "the file")) },
@@ -184,7 +188,11 @@ function inEditor(run: Run, properties: Properties, use: (edited: Properties) =>
   );
 }
 
-async function update(run: Run, cluster: KafkaClusterReply, properties: Properties): Promise<0> {
+async function update(
+  run: CommandRun,
+  cluster: KafkaClusterReply,
+  properties: Properties,
+): Promise<0> {
   const { name, properties: before } = cluster;
   const keys = Object.keys({ ...before, ...properties });
   const changed = keys.filter((key) => before[key] !== properties[key]);
@@ -196,12 +204,12 @@ async function update(run: Run, cluster: KafkaClusterReply, properties: Properti
 }
 
 /** Reports only the property names, since values may be secrets. */
-function reportDryRun(run: Run, name: string, keys: readonly string[]): 0 {
+function reportDryRun(run: CommandRun, name: string, keys: readonly string[]): 0 {
   run.report({ name, changed: keys, dry_run: true }, `Would write to ${name}: ${keys.join(", ")}`);
   return 0;
 }
 
-function reportCluster(run: Run, cluster: KafkaClusterReply, text: string): 0 {
+function reportCluster(run: CommandRun, cluster: KafkaClusterReply, text: string): 0 {
   run.report(cluster, text);
   for (const { message } of cluster.info ?? []) run.note(message);
   return 0;

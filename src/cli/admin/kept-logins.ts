@@ -4,19 +4,19 @@ import { join } from "node:path";
 import process from "node:process";
 
 /** A user's session at a cluster. */
-export interface KeptLogin {
+export interface SavedLogin {
   readonly name: string;
   readonly token: string;
   /** An ISO 8601 timestamp. */
   readonly expires_at: string;
 }
 
-type Logins = Readonly<Record<string, KeptLogin>>;
+type Logins = Readonly<Record<string, SavedLogin>>;
 
 const FILE = "stet-logins.json";
 
 /** Returns the saved login for an admin API's address, unless it has expired. */
-export function findLogin(folder: string, admin: string): KeptLogin | undefined {
+export function findLogin(folder: string, admin: string): SavedLogin | undefined {
   const login = read(folder)[nameOf(admin)];
   return Date.parse(login?.expires_at ?? "") > Date.now() ? login : undefined;
 }
@@ -25,7 +25,7 @@ export function findLogin(folder: string, admin: string): KeptLogin | undefined 
  * Saves a login, or deletes it if `login` is undefined. Returns the path of the file.
  * @throws Error if the file cannot be written
  */
-export function keepLogin(folder: string, admin: string, login: KeptLogin | undefined): string {
+export function saveLogin(folder: string, admin: string, login: SavedLogin | undefined): string {
   const file = join(folder, FILE);
   const { [nameOf(admin)]: _before, ...others } = read(folder);
   const logins = login === undefined ? others : { ...others, [nameOf(admin)]: login };

@@ -1,11 +1,17 @@
 /** `stet links`, and the rotation of the key that signs them. */
 import type { Command } from "commander";
 import type { CreatedLink, RotatedSigningKey } from "#core/api-types/access";
-import { adminCommand, changingCommand, commandGroup, type Run, runs } from "../command.ts";
+import {
+  adminCommand,
+  type CommandRun,
+  changingCommand,
+  commandGroup,
+  withAction,
+} from "../command.ts";
 import { notFound, type OperatorError, usageError } from "../operator/operator-error.ts";
-import { typedJson } from "./calls/payloads.ts";
+import { parseJsonArgument } from "./calls/payloads.ts";
 import { adviceOnScopes, findScopes } from "./scope-option.ts";
-import { literal } from "./sql-text.ts";
+import { sqlLiteral } from "./sql-text.ts";
 
 type LinkOptions = Readonly<Partial<Record<"scope" | "expires" | "title" | "button", string>>> & {
   readonly fromBody?: true;
@@ -28,15 +34,15 @@ export function linksCommands(): Command {
   reject.argument("[reason]", "message of the error that the handler gets");
   const result = linkCommand("result", "sign a link to the result of an invocation", INVOKED);
   return commandGroup("links", "signed links, which do one thing and expire", [
-    runs<LinkOptions>(resolve, (run) => {
+    withAction<LinkOptions>(resolve, (run) => {
       const [, text] = run.parameters;
-      const value = text === undefined ? undefined : typedJson("The value", text);
+      const value = text === undefined ? undefined : parseJsonArgument("The value", text);
       return create(run, { action: "resolve", ...awaitedOf(run), value });
     }),
-    runs<LinkOptions>(reject, (run) =>
+    withAction<LinkOptions>(reject, (run) =>
       create(run, { action: "reject", ...awaitedOf(run), reason: run.parameters[1] }),
     ),
-    runs<LinkOptions>(result, (run) => {
+    withAction<LinkOptions>(result, (run) => {
       const [what = ""] = run.parameters;
       const [, workflow, key] = /^([^/]+)\/(.*)$/s.exec(what) ?? [];
       const target = workflow === undefined ? { invocation: what } : { workflow, key };
@@ -60,14 +66,14 @@ function completingCommand(name: string, description: string): Command {
 }
 
 /** Parses an awakeable ID or `Workflow/key/promise`. The key may contain slashes. */
-function awaitedOf({ parameters: [what = ""] }: Run): Target {
+function awaitedOf({ parameters: [what = ""] }: CommandRun): Target {
   if (!what.includes("/")) return { awakeable: what };
   const [, workflow, key, promise] = /^([^/]+)\/(.*)\/([^/]+)$/s.exec(what) ?? [];
   if (promise === undefined) throw usageError(`"${what}" is not ${AWAITED}`);
   return { workflow, key, promise };
 }
 
-async function create(run: Run<LinkOptions>, own: Target): Promise<undefined> {
+async function create(run: CommandRun<LinkOptions>, own: Target): Promise<undefined> {
   const { scope, expires, title, button, fromBody } = run.options;
   const body = { ...own, scope, title, button, from_body: fromBody, expires_in: expires };
   const link = await run.client
@@ -80,11 +86,11 @@ async function create(run: Run<LinkOptions>, own: Target): Promise<undefined> {
 }
 
 /** Adds the scopes in which the workflow exists to a "not found" error. */
-async function withScopes({ client }: Run, { workflow, key }: Target, error: OperatorError) {
+async function withScopes({ client }: CommandRun, { workflow, key }: Target, error: OperatorError) {
   if (error.code !== "INVOCATION_NOT_FOUND" || workflow === undefined) return error;
   const condition =
-    `target_service_name = ${literal(workflow)} ` +
-    `AND target_service_key = ${literal(key ?? "")}`;
+    `target_service_name = ${sqlLiteral(workflow)} ` +
+    `AND target_service_key = ${sqlLiteral(key ?? "")}`;
   // A token that may sign links may lack permission to query.
   const scopes = await findScopes(client, "sys_invocation_status", condition).catch(() => []);
   return notFound(error.message, adviceOnScopes(scopes), error.code);
@@ -92,7 +98,7 @@ async function withScopes({ client }: Run, { workflow, key }: Target, error: Ope
 
 export function rotateSigningKeyCommand(): Command {
   const description = "revoke all signed links, and all tokens for streams";
-  return runs(changingCommand("rotate-signing-key", description), async (run) => {
+  return withAction(changingCommand("rotate-signing-key", description), async (run) => {
     const plan = () => "All signed links and all tokens for streams stop working";
     if (!(await run.agreeTo({}, plan, "Replace the signing key?"))) return;
     const path = "/stet/access/signing-key/rotate";

@@ -8,11 +8,11 @@ import type {
   SignInStart,
 } from "#core/api-types/access";
 import { describeRights } from "#security/permissions/grants";
-import { adminCommand, type Run, runs } from "../command.ts";
+import { adminCommand, type CommandRun, withAction } from "../command.ts";
 import { notFound, OperatorError, usageError } from "../operator/operator-error.ts";
 import { findAdmin } from "./admin-address.ts";
-import { awaitCallback } from "./callback-server.ts";
-import { findLogin, keepLogin } from "./kept-logins.ts";
+import { startCallbackServer } from "./callback-server.ts";
+import { findLogin, saveLogin } from "./kept-logins.ts";
 
 /** Added to the polling interval when the provider responds with `slow_down`. */
 const SLOWER_MS = 5_000;
@@ -33,22 +33,22 @@ export function loginCommand(): Command {
     .option("--browser", "use a browser on this machine, instead of a code for any device")
     .option("--port <port>", "where it comes back to, if the provider knows only one")
     .option("--print", "print the token, for RESTATE_AUTH_TOKEN, instead of keeping it");
-  return runs<LoginOptions>(command, async (run) => {
+  return withAction<LoginOptions>(command, async (run) => {
     const { client, options, environment } = run;
     const provider = await chooseProvider(run);
     const begun = options.browser === true ? undefined : await beginOnDevice(run, provider.name);
     const onDevice = begun && (await finishOnDevice(run, provider, begun));
-    const signedIn = onDevice ?? (await signInHere(run, provider));
-    const { token, ...facts } = signedIn;
+    const signedIn = onDevice ?? (await signInWithBrowser(run, provider));
+    const { token, ...session } = signedIn;
     if (options.print === true) {
       run.report(signedIn, token);
       return;
     }
-    const { name, expires_at } = facts;
+    const { name, expires_at } = session;
     const { folder } = findAdmin(options, environment.variables);
-    const file = keepLogin(folder, client.url, { name, token, expires_at });
-    run.report({ ...facts, file }, () => {
-      const roles = describeRights(facts);
+    const file = saveLogin(folder, client.url, { name, token, expires_at });
+    run.report({ ...session, file }, () => {
+      const roles = describeRights(session);
       return `You are ${name}, with ${roles.join(" and ")}, until ${run.times.at(expires_at)}`;
     });
     if (findAdmin(options, environment.variables).token !== token) {
@@ -59,18 +59,18 @@ export function loginCommand(): Command {
 
 export function logoutCommand(): Command {
   const command = adminCommand("logout", "end the session that `stet login` has begun");
-  return runs(command, async ({ client, options, environment, report }) => {
+  return withAction(command, async ({ client, options, environment, report }) => {
     const { folder } = findAdmin(options, environment.variables);
     // End the saved session, even if RESTATE_AUTH_TOKEN holds a different token.
     const login = findLogin(folder, client.url);
     const headers = login && { authorization: `Bearer ${login.token}` };
     await client.call("/stet/access/session", { method: "DELETE", ...(headers && { headers }) });
-    keepLogin(folder, client.url, undefined);
+    saveLogin(folder, client.url, undefined);
     report({ admin: client.url }, "You are signed out");
   });
 }
 
-async function chooseProvider({ client, options }: Run<LoginOptions>): Promise<Provider> {
+async function chooseProvider({ client, options }: CommandRun<LoginOptions>): Promise<Provider> {
   const path = "/stet/access/providers";
   const { providers } = await client.call<ProviderList>(path);
   const names = providers.map(({ name }) => name).join(", ");
@@ -91,7 +91,7 @@ async function chooseProvider({ client, options }: Run<LoginOptions>): Promise<P
  * Starts the device flow. Returns undefined if the provider issues no device code, for any reason.
  */
 async function beginOnDevice(
-  { client, note }: Run,
+  { client, note }: CommandRun,
   provider: string,
 ): Promise<DeviceSignInStart | undefined> {
   try {
@@ -110,7 +110,7 @@ async function beginOnDevice(
  * does not let the cluster redeem it.
  */
 async function finishOnDevice(
-  { client, note, environment }: Run,
+  { client, note, environment }: CommandRun,
   { name: provider, title }: Provider,
   begun: DeviceSignInStart,
 ): Promise<SignedIn | undefined> {
@@ -136,11 +136,11 @@ async function finishOnDevice(
   throw new OperatorError("SIGN_IN_FAILED", "Nobody has entered the code in time");
 }
 
-async function signInHere(
-  { client, note, options }: Run<LoginOptions>,
+async function signInWithBrowser(
+  { client, note, options }: CommandRun<LoginOptions>,
   { name, title }: Provider,
 ): Promise<SignedIn> {
-  const callback = await awaitCallback(portOf(options.port));
+  const callback = await startCallbackServer(portOf(options.port));
   try {
     const body = { provider: name, address: callback.address };
     const begun = await client.call<SignInStart>("/stet/access/sign-in", { method: "POST", body });

@@ -1,12 +1,14 @@
 import type { SecureContextOptions } from "node:tls";
-import type { Variables } from "./admin-address.ts";
+import type { EnvironmentVariables } from "./admin-address.ts";
 
 /**
  * Returns TLS options with the user's client certificate, and any authorities to trust beside the
  * default ones.
  * @throws Error that names the file and its problem
  */
-export async function ownCertificate(variables: Variables): Promise<SecureContextOptions> {
+export async function loadClientTlsOptions(
+  variables: EnvironmentVariables,
+): Promise<SecureContextOptions> {
   const [{ readToolCredentials }, { tlsOptionsOf }, { getCACertificates }] = await Promise.all([
     import("#security/tls/tool-credentials"),
     import("#security/tls/credentials"),

@@ -43,23 +43,23 @@ export function parseProperties(text: string, source: string, note?: Note): Prop
   const lines = text.split(/\r\n?|\n/).map(trim);
   const properties = new Map<string, string>();
   for (let index = 0; index < lines.length; index++) {
-    const place = `Line ${index + 1} of ${source}`;
+    const location = `Line ${index + 1} of ${source}`;
     let line = lines[index] ?? "";
     if (/^([#!]|$)/.test(line)) continue;
     while (/(?<!\\)(\\\\)*\\$/.test(line)) line = line.slice(0, -1) + (lines[++index] ?? "");
     const [, name, written] = /^([\w.-]+)\s*[=:]\s*(.*)$/s.exec(line) ?? [];
     if (name === undefined || written === undefined) {
-      throw usageError(`${place} is not key=value; begin a comment with #`);
+      throw usageError(`${location} is not key=value; begin a comment with #`);
     }
     const bare = isOfJava ? written : (/^(["'])([^"']*)\1$/.exec(written)?.[2] ?? written);
     const { value, hasStray } = resolveEscapes(bare, isOfJava);
     if (hasStray) {
       note?.(
-        `${place}: ${name} keeps a backslash that Java would drop. Write \\\\ for a backslash`,
+        `${location}: ${name} keeps a backslash that Java would drop. Write \\\\ for a backslash`,
       );
     }
     if ((properties.get(name) ?? value) !== value) {
-      throw usageError(`${place} gives ${name} a second value; remove one of them`);
+      throw usageError(`${location} gives ${name} a second value; remove one of them`);
     }
     properties.set(name, value);
   }

@@ -10,11 +10,11 @@ import type { AdminClient } from "./admin-client.ts";
 
 const KINDS = { Service: "service", VirtualObject: "virtual object", Workflow: "workflow" };
 
-export function kindOf({ ty }: Pick<ServiceReply, "ty">): string {
+export function serviceKindOf({ ty }: Pick<ServiceReply, "ty">): string {
   return KINDS[ty];
 }
 
-export function addressOf({ uri, arn }: DeploymentReply): string {
+export function deploymentAddressOf({ uri, arn }: DeploymentReply): string {
   return uri ?? arn ?? "-";
 }
 

@@ -4,13 +4,13 @@ import {
   type ReplayProblem,
   type ReplayReport,
 } from "#core/api-types/replay-check";
-import type { Run } from "../command.ts";
+import type { CommandRun } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import { readNeeds, STARTED_CALLS_ONLY } from "./deployments/deployment-states.ts";
 import { readDeployments } from "./registry.ts";
 
 /** The calls to replay, and the deployment to replay them against. */
-interface Wanted {
+interface LocalReplayOptions {
   readonly deployment: string;
   readonly usesHttp1: boolean;
   /** Defaults to all services of the deployment. */
@@ -27,7 +27,7 @@ const REPLAY_MS_MAX = 120_000;
  * calls.
  */
 export async function replayOnNode(
-  { client, note }: Pick<Run, "client" | "note">,
+  { client, note }: Pick<CommandRun, "client" | "note">,
   body: Readonly<Record<string, unknown>>,
 ): Promise<ReplayReport> {
   const timeoutMs = Math.max(client.timeoutMs, REPLAY_MS_MAX);
@@ -40,9 +40,9 @@ export async function replayOnNode(
 /**
  * Replays recorded calls against new code from this process, which reads them over the admin API.
  */
-export async function replayFromHere(
-  { client, note }: Pick<Run, "client" | "note">,
-  { deployment, usesHttp1, services, ids, count }: Wanted,
+export async function replayLocally(
+  { client, note }: Pick<CommandRun, "client" | "note">,
+  { deployment, usesHttp1, services, ids, count }: LocalReplayOptions,
 ): Promise<ReplayReport> {
   const { ReplayTarget, ReplayUnanswered, replayCalls } = await import(
     "#runtime/replay-check/index"
@@ -55,8 +55,8 @@ export async function replayFromHere(
     return await replayCalls({
       ...{ target, services, ids, count },
       needs: (await readNeeds({ client, note }, ids))?.needs,
-      replaces: await findRegistered(client, deployment),
-      ask: (...question) => client.rows(...question),
+      replaces: await findDeploymentAt(client, deployment),
+      ask: (...query) => client.rows(...query),
       onProgress: (done) => note(`${done} calls replayed`),
     });
   } catch (error) {
@@ -70,8 +70,8 @@ export async function replayFromHere(
  * Returns the ID of the deployment registered at an address. The URL's query string is ignored,
  * since most roles cannot see it.
  */
-export async function findRegistered(
-  client: Run["client"],
+export async function findDeploymentAt(
+  client: CommandRun["client"],
   address: string,
 ): Promise<string | undefined> {
   const plain = (uri = "") => URL.parse(uri)?.href.replace(/\/?(\?.*)?$/, "");
@@ -82,7 +82,7 @@ export async function findRegistered(
  * Prints the summary of a report and returns whether the check passed. A check that skipped all
  * calls proves nothing and fails.
  */
-export function hasPassed({ note }: Pick<Run, "note">, report: ReplayReport): boolean {
+export function hasReplayPassed({ note }: Pick<CommandRun, "note">, report: ReplayReport): boolean {
   const { calls, failures, skipped, unstarted = 0, already_failing: old = 0 } = report;
   note(`${calls - failures - old} of ${calls} calls take the same steps`);
   if (unstarted > 0)
@@ -93,7 +93,7 @@ export function hasPassed({ note }: Pick<Run, "note">, report: ReplayReport): bo
   return failures === 0 && !hasSkippedAll(report);
 }
 
-export function describeReplay(run: Pick<Run, "table">, report: ReplayReport): string {
+export function describeReplay(run: Pick<CommandRun, "table">, report: ReplayReport): string {
   const { handlers, skipped } = report;
   if (handlers.length === 0) {
     return skipped > 0 ? "No call was replayed" : "There are no calls of these services to replay";

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { adminCommand, runs } from "../command.ts";
+import { adminCommand, withAction } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
-import { describeReplay, hasPassed, replayFromHere, replayOnNode } from "./replay-calls.ts";
+import { describeReplay, hasReplayPassed, replayLocally, replayOnNode } from "./replay-calls.ts";
 
 interface ReplayOptions {
   readonly deployment: string;
@@ -34,7 +34,7 @@ export function replayCommand(): Command {
         "\nin ctx.run and without calling anyone. Exits with 1 if one of them takes another step," +
         "\nor if a queued or delayed call, a schedule or a subscription would lose its handler.",
     );
-  return runs<ReplayOptions>(command, async (run) => {
+  return withAction<ReplayOptions>(command, async (run) => {
     const count = Number(run.options.sample);
     if (!Number.isInteger(count) || count < 1 || count > SAMPLE_MAX) {
       throw usageError(`--sample takes a number from 1 to ${SAMPLE_MAX}`);
@@ -45,8 +45,8 @@ export function replayCommand(): Command {
     // Replay Lambda functions on a node, since the nodes have the credentials.
     const report = deployment.startsWith("arn:")
       ? await replayOnNode(run, { ...lambda, services, invocations: ids, sample: count })
-      : await replayFromHere(run, { deployment, services, ids, usesHttp1, count });
+      : await replayLocally(run, { deployment, services, ids, usesHttp1, count });
     run.report(report, () => describeReplay(run, report));
-    return hasPassed(run, report) ? 0 : 1;
+    return hasReplayPassed(run, report) ? 0 : 1;
   });
 }

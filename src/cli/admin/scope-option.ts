@@ -4,11 +4,11 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { printWord } from "#core/filter-words/index";
 import { findScopeNameProblem } from "#core/model/scope-name";
-import type { Run } from "../command.ts";
+import type { CommandRun } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
-import type { Cell } from "../operator/table.ts";
+import type { TableCell } from "../operator/table.ts";
 import type { AdminClient } from "./admin-client.ts";
-import { literal } from "./sql-text.ts";
+import { sqlLiteral } from "./sql-text.ts";
 
 /** The name of a scope, false for `--no-scope`, or undefined if neither option was given. */
 export type ScopeChoice = string | false | undefined;
@@ -42,7 +42,7 @@ export function checkScope(scope: string): string {
   return scope;
 }
 
-export function scopeChoiceOf({ options }: Pick<Run<ScopeOptions>, "options">): ScopeChoice {
+export function scopeChoiceOf({ options }: Pick<CommandRun<ScopeOptions>, "options">): ScopeChoice {
   return options.scope === undefined || options.scope === false
     ? options.scope
     : checkScope(options.scope);
@@ -51,7 +51,7 @@ export function scopeChoiceOf({ options }: Pick<Run<ScopeOptions>, "options">): 
 /** Returns the choice as a SQL condition, or undefined if any scope matches. */
 export function scopeCondition(choice: ScopeChoice): string | undefined {
   if (choice === undefined) return undefined;
-  return choice === false ? "scope IS NULL" : `scope = ${literal(choice)}`;
+  return choice === false ? "scope IS NULL" : `scope = ${sqlLiteral(choice)}`;
 }
 
 /** Returns the choice as ` AND …`, to append to other SQL conditions. */
@@ -104,10 +104,10 @@ export function adviceOnScopes(scopes: readonly string[]): string | undefined {
  * final WHY column.
  */
 export function tableWithScopes<T extends { readonly scope?: string | null | undefined }>(
-  { table }: Pick<Run, "table">,
+  { table }: Pick<CommandRun, "table">,
   headers: readonly string[],
   items: readonly T[],
-  cellsOf: (item: T) => readonly Cell[],
+  cellsOf: (item: T) => readonly TableCell[],
 ): string {
   if (!items.some(({ scope }) => scope)) return table(headers, items.map(cellsOf));
   const at = headers.length - (headers.at(-1) === "WHY" ? 1 : 0);

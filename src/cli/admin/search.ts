@@ -1,17 +1,17 @@
 import type { Command } from "commander";
 import type { ListedInvocation } from "#core/api-types/lists";
 import { printWord } from "#core/filter-words/index";
-import { type Run, runs, watchedCommand } from "../command.ts";
+import { type CommandRun, watchedCommand, withAction } from "../command.ts";
 import { parseCount } from "../operator/operator-values.ts";
 import { listPage } from "./invocations/list-page.ts";
-import { printAbout, shorten } from "./invocations/print-about.ts";
+import { printInputSummary, shorten } from "./invocations/print-about.ts";
 import { withPayloads } from "./invocations/read-payloads.ts";
-import { findExplained, stateOfStatus } from "./invocations/reasons.ts";
-import { addressOf, readDeployments, readServices } from "./registry.ts";
+import { findExplanations, stateOfStatus } from "./invocations/reasons.ts";
+import { deploymentAddressOf, readDeployments, readServices } from "./registry.ts";
 import { tableWithScopes } from "./scope-option.ts";
-import { isOneOf, literal } from "./sql-text.ts";
+import { sqlLiteral, sqlOneOf } from "./sql-text.ts";
 
-interface Found {
+interface SearchResult {
   readonly kind: string;
   readonly id: string;
   readonly what: string;
@@ -27,59 +27,68 @@ export function searchCommand(): Command {
     .argument("<text>", "part of an input, result, id, name, key or error")
     .option("--limit <count>", "invocations at most", "50")
     .option("--no-payloads", "leave inputs and results out of --json");
-  return runs<{ readonly limit: string; readonly payloads: boolean }>(command, async (run) => {
-    const [text = ""] = run.parameters;
-    const limit = parseCount(run.options.limit, { min: 1, name: "limit" });
-    const listed = await searchPayloads(run, text, limit);
-    const holds = [
-      ...COLUMNS.map((column) => `strpos(${column}, ${literal(text)}) > 0`),
-      ...(listed.size === 0 ? [] : [isOneOf("id", [...listed.keys()])]),
-    ].join(" OR ");
-    const [services, deployments, invocations] = await Promise.all([
-      readServices(run.client),
-      readDeployments(run.client),
-      run.client.rows<Record<"id" | "target" | "status", string> & Pick<Found, "scope">>(
-        `SELECT id, target, status, scope FROM sys_invocation WHERE ${holds} ` +
-          `ORDER BY created_at DESC LIMIT ${limit}`,
-      ),
-    ]);
-    const named = services.flatMap(({ name, handlers }): Found[] => {
-      const paths = [name, ...handlers.map((handler) => `${name}/${handler.name}`)];
-      const matching = paths.filter((path) => path.includes(text));
-      return matching.map((path) => ({
-        kind: path === name ? "service" : "handler",
-        id: path,
-        what: "",
-      }));
-    });
-    const placed = deployments
-      .map((each): Found => ({ kind: "deployment", id: each.id, what: addressOf(each) }))
-      .filter(({ id, what }) => id.includes(text) || what.includes(text));
-    const unlisted = invocations.map(({ id }) => id).filter((id) => !listed.has(id));
-    const explained = await findExplained(unlisted, run);
-    const called = invocations.map(({ id, target, status, scope }): Found => {
-      const { about, found: match } = listed.get(id) ?? {};
-      const { state = stateOfStatus(status) } = listed.get(id) ?? explained.get(id) ?? {};
-      const facts = { state, scope, about, match };
-      return { kind: "invocation", id, what: `${target}, ${status}`, ...facts };
-    });
-    const found = [...named, ...placed, ...(await withPayloads(run, called))];
-    const cellsOf = ({ kind, id, what, state }: Found) => {
-      const row = listed.get(id);
-      // The table shows the state, while the JSON output keeps the SQL status in `what`.
-      const shown = state === undefined ? what : what.replace(/[\w-]+$/, state);
-      if (row === undefined) return [kind, id, shown, ...(listed.size === 0 ? [] : ["", ""])];
-      const match = row.found ? `${row.found.in}: ${shorten(row.found.text)}` : (row.error ?? "");
-      return [kind, id, shown, printAbout(row), match];
-    };
-    const headers = ["KIND", "ID", "WHAT", ...(listed.size === 0 ? [] : ["ABOUT", "FOUND IN"])];
-    run.report({ found }, () => tableWithScopes(run, headers, found, cellsOf));
-    if (found.length === 0) run.note(`Nothing has "${text}"`);
-  });
+  return withAction<{ readonly limit: string; readonly payloads: boolean }>(
+    command,
+    async (run) => {
+      const [text = ""] = run.parameters;
+      const limit = parseCount(run.options.limit, { min: 1, name: "limit" });
+      const listed = await searchPayloads(run, text, limit);
+      const holds = [
+        ...COLUMNS.map((column) => `strpos(${column}, ${sqlLiteral(text)}) > 0`),
+        ...(listed.size === 0 ? [] : [sqlOneOf("id", [...listed.keys()])]),
+      ].join(" OR ");
+      const [services, deployments, invocations] = await Promise.all([
+        readServices(run.client),
+        readDeployments(run.client),
+        run.client.rows<Record<"id" | "target" | "status", string> & Pick<SearchResult, "scope">>(
+          `SELECT id, target, status, scope FROM sys_invocation WHERE ${holds} ` +
+            `ORDER BY created_at DESC LIMIT ${limit}`,
+        ),
+      ]);
+      const named = services.flatMap(({ name, handlers }): SearchResult[] => {
+        const paths = [name, ...handlers.map((handler) => `${name}/${handler.name}`)];
+        const matching = paths.filter((path) => path.includes(text));
+        return matching.map((path) => ({
+          kind: path === name ? "service" : "handler",
+          id: path,
+          what: "",
+        }));
+      });
+      const foundDeployments = deployments
+        .map(
+          (each): SearchResult => ({
+            kind: "deployment",
+            id: each.id,
+            what: deploymentAddressOf(each),
+          }),
+        )
+        .filter(({ id, what }) => id.includes(text) || what.includes(text));
+      const unlisted = invocations.map(({ id }) => id).filter((id) => !listed.has(id));
+      const explained = await findExplanations(unlisted, run);
+      const called = invocations.map(({ id, target, status, scope }): SearchResult => {
+        const { about, found: match } = listed.get(id) ?? {};
+        const { state = stateOfStatus(status) } = listed.get(id) ?? explained.get(id) ?? {};
+        const details = { state, scope, about, match };
+        return { kind: "invocation", id, what: `${target}, ${status}`, ...details };
+      });
+      const found = [...named, ...foundDeployments, ...(await withPayloads(run, called))];
+      const cellsOf = ({ kind, id, what, state }: SearchResult) => {
+        const row = listed.get(id);
+        // The table shows the state, while the JSON output keeps the SQL status in `what`.
+        const shown = state === undefined ? what : what.replace(/[\w-]+$/, state);
+        if (row === undefined) return [kind, id, shown, ...(listed.size === 0 ? [] : ["", ""])];
+        const match = row.found ? `${row.found.in}: ${shorten(row.found.text)}` : (row.error ?? "");
+        return [kind, id, shown, printInputSummary(row), match];
+      };
+      const headers = ["KIND", "ID", "WHAT", ...(listed.size === 0 ? [] : ["ABOUT", "FOUND IN"])];
+      run.report({ found }, () => tableWithScopes(run, headers, found, cellsOf));
+      if (found.length === 0) run.note(`Nothing has "${text}"`);
+    },
+  );
 }
 
 /** Returns the newest invocations whose input, result, key or error contains the text, by ID. */
-async function searchPayloads(run: Run, text: string, limit: number) {
+async function searchPayloads(run: CommandRun, text: string, limit: number) {
   const found = new Map<string, ListedInvocation>();
   const show = printWord("contains", [text]);
   for (let after: string | undefined; ; ) {

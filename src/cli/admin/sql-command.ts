@@ -1,18 +1,18 @@
 import type { Command } from "commander";
 import { layOutJson, readJsonText, splitList, splitObject } from "#base/json-text";
 import { plural } from "#base/plural";
-import { type Run, runs, watchedCommand } from "../command.ts";
+import { type CommandRun, watchedCommand, withAction } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
 
 export function sqlCommand(): Command {
   const command = watchedCommand("sql", "query invocations, journals, state and more with SQL")
     .argument("<query>", "such as 'SELECT id, status FROM sys_invocation LIMIT 5'")
     .option("--jsonl", "print a JSON object per line");
-  runs<{ readonly jsonl?: true }>(command, (run) => printQuery(run, run.parameters[0] ?? ""));
+  withAction<{ readonly jsonl?: true }>(command, (run) => printQuery(run, run.parameters[0] ?? ""));
   return command.addCommand(describeCommand());
 }
 
-export async function printQuery(run: Run<{ jsonl?: true }>, query: string): Promise<0> {
+export async function printQuery(run: CommandRun<{ jsonl?: true }>, query: string): Promise<0> {
   const { options, client, environment } = run;
   const startedAtMs = environment.monotonicMs();
   const isForScripts = options.json === true || options.jsonl === true;
@@ -29,7 +29,7 @@ function describeCommand(): Command {
     "[table]",
     "such as sys_invocation",
   );
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const [table] = run.parameters;
     if (table !== undefined && !/^\w+$/.test(table)) throw usageError(`"${table}" is no table`);
     const rows = await run.client.rows<Readonly<Record<string, string>>>(
@@ -54,7 +54,7 @@ function describeCommand(): Command {
  * Prints rows without parsing their numbers, since partition IDs can exceed the precision of a
  * double.
  */
-function printJson({ options, terminal }: Run<{ jsonl?: true }>, text: string): number {
+function printJson({ options, terminal }: CommandRun<{ jsonl?: true }>, text: string): number {
   const answer = new Map(splitObject(readJsonText(text).text));
   const rows = splitList(answer.get("rows") ?? "[]").map((row) => layOutJson(row));
   if (options.jsonl !== true) terminal.print(`[${rows.join(",")}]`);
@@ -66,7 +66,7 @@ function printJson({ options, terminal }: Run<{ jsonl?: true }>, text: string): 
  * Prints a table from an Arrow response. Unlike JSON, Arrow includes columns that are entirely
  * null.
  */
-async function printRows({ table, terminal }: Run, bytes: Buffer): Promise<number> {
+async function printRows({ table, terminal }: CommandRun, bytes: Buffer): Promise<number> {
   const { readArrow } = await import("./arrow-rows.ts");
   const { names, rows } = readArrow(bytes);
   terminal.print(

@@ -1,14 +1,14 @@
 /** Builds SQL fragments that safely quote user input. */
 
-export function literal(text: string): string {
+export function sqlLiteral(text: string): string {
   return `'${text.replaceAll("'", "''")}'`;
 }
 
 /** Builds the condition that a column has one of the values. */
-export function isOneOf(column: string, values: readonly string[]): string {
+export function sqlOneOf(column: string, values: readonly string[]): string {
   return values.length === 1
-    ? `${column} = ${literal(values[0] as string)}`
-    : `${column} IN (${values.map(literal).join(", ")})`;
+    ? `${column} = ${sqlLiteral(values[0] as string)}`
+    : `${column} IN (${values.map(sqlLiteral).join(", ")})`;
 }
 
 /** Joins conditions with AND into a WHERE clause. Returns an empty string if there are none. */

@@ -13,11 +13,11 @@ import type {
 } from "#core/api-types/subscriptions";
 import {
   adminCommand,
+  type CommandRun,
   changingCommand,
   commandGroup,
-  type Run,
-  runs,
   watchedCommand,
+  withAction,
   withRequestTimeout,
 } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
@@ -54,7 +54,7 @@ export function subscriptionsCommands(): Command {
   ).alias("sub");
 }
 
-function pathOf({ parameters: [id = ""] }: Run): string {
+function pathOf({ parameters: [id = ""] }: CommandRun): string {
   return urlPath`/subscriptions/${id}`;
 }
 
@@ -73,7 +73,10 @@ function withOptions(command: Command): Command {
 }
 
 /** Merges the options of the file and the command line, which takes precedence. */
-async function optionsOf(run: Run<OptionFlags>, pairs: readonly string[]): Promise<Properties> {
+async function optionsOf(
+  run: CommandRun<OptionFlags>,
+  pairs: readonly string[],
+): Promise<Properties> {
   const { fromFile, edit } = run.options;
   const filed =
     fromFile === undefined ? {} : await readProperties(fromFile, (text) => run.note(text));
@@ -89,7 +92,7 @@ function listCommand(): Command {
     .alias("ls")
     .option("--source <uri>", "only those that read from there")
     .option("--sink <uri>", "only those that call this handler");
-  return runs<{ readonly source?: string; readonly sink?: string }>(command, async (run) => {
+  return withAction<{ readonly source?: string; readonly sink?: string }>(command, async (run) => {
     const { options } = run;
     const all = await run.client.call<SubscriptionList>("/stet/subscriptions");
     const subscriptions = all.subscriptions.filter(
@@ -120,7 +123,7 @@ function createCommand(): Command {
     .option("--id <id>", "id to give it, such as that of a deleted one")
     .option("--edit", "write the options in an editor")
     .addHelpText("after", CREATE_HELP);
-  return runs<OptionFlags & { readonly id?: string }>(withOptions(command), async (run) => {
+  return withAction<OptionFlags & { readonly id?: string }>(withOptions(command), async (run) => {
     const [source = "", ...rest] = run.parameters;
     const sink = rest[0]?.includes("=") === false ? rest.shift() : undefined;
     const options = await optionsOf(run, rest);
@@ -148,15 +151,15 @@ function describeCommand(): Command {
   const command = watchedCommand("describe", "show options, lag and trouble of a subscription")
     .alias("get")
     .argument(...ID);
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const status = await run.client.call<SubscriptionStatus>(`/stet${pathOf(run)}`);
     run.report(status, () => describe(run, status));
   });
 }
 
-function describe(run: Run, status: SubscriptionStatus): string {
+function describe(run: CommandRun, status: SubscriptionStatus): string {
   const { id, source, sink, state, pause_reason: reason, lag, refused, streams } = status;
-  const facts = [
+  const lines = [
     `${id} is ${state}${reason === null ? "" : `: ${reason}`}`,
     `Source:  ${source}`,
     `Sink:    ${sink}`,
@@ -164,8 +167,8 @@ function describe(run: Run, status: SubscriptionStatus): string {
     ...(refused === 0 ? [] : [`Refused: ${refused}; the column error of each row tells why`]),
     ...(status.info ?? []).map(({ message }) => `Note:    ${message}`),
     ...status.troubles.map(({ stream, node, message, since }) => {
-      const place = stream === "" ? `node ${node}` : `stream ${stream} on node ${node}`;
-      return `Trouble: ${message} (${place}, ${run.times.at(since)})`;
+      const location = stream === "" ? `node ${node}` : `stream ${stream} on node ${node}`;
+      return `Trouble: ${message} (${location}, ${run.times.at(since)})`;
     }),
   ];
   const options = Object.entries(status.options).map(([name, value]) => [
@@ -179,7 +182,7 @@ function describe(run: Run, status: SubscriptionStatus): string {
     each.lag ?? "?",
   ]);
   return [
-    facts.join("\n"),
+    lines.join("\n"),
     ...(options.length === 0 ? [] : [run.table(["OPTION", "VALUE"], options)]),
     ...(rows.length === 0 ? [] : [run.table(["STREAM", "NODE", "NEXT OFFSET", "LAG"], rows)]),
   ].join("\n\n");
@@ -189,7 +192,7 @@ function changeCommand(): Command {
   const command = changingCommand("change", "change options, such as a password")
     .argument(...ID)
     .option("--unset <names...>", "options to remove");
-  return runs<OptionFlags & { readonly unset?: readonly string[] }>(
+  return withAction<OptionFlags & { readonly unset?: readonly string[] }>(
     withOptions(command),
     async (run) => {
       const [id, ...pairs] = run.parameters;
@@ -208,7 +211,7 @@ function changeCommand(): Command {
 }
 
 function switchCommand(verb: "pause" | "resume", description: string, outcome: string): Command {
-  return runs(changingCommand(verb, description).argument(...ID), async (run) => {
+  return withAction(changingCommand(verb, description).argument(...ID), async (run) => {
     const { id } = await run.client.call<SubscriptionBody>(pathOf(run));
     if (run.options.dryRun === true) {
       run.report({ id, dry_run: true }, `Would ${verb} ${id}`);
@@ -230,30 +233,35 @@ function seekCommand(): Command {
       "--stream <partition>",
       "move only this partition, or with unknown those whose place Stet asks for",
     );
-  return runs<{ readonly stream?: string }>(withRequestTimeout(command, "60s"), async (run) => {
-    const [, position = ""] = run.parameters;
-    const { id, source } = await run.client.call<SubscriptionBody>(pathOf(run));
-    const { stream } = run.options;
-    const body = { to: /^\d+$/.test(position) ? Number(position) : position, stream };
-    const part = stream === "unknown" ? "the partitions without a place" : `partition ${stream}`;
-    const start = position === "group" ? "the offsets of its group" : position;
-    const text = () =>
-      `${id} will read ${stream === undefined ? "" : `${part} of `}${source} from ` +
-      `${start}. Records from there on become calls again; unread ones before it are skipped.`;
-    if (!(await run.agreeTo({ id, ...body }, text, "Seek?"))) return 0;
-    const answer = await run.client.call<SeekSubscriptionReply>(`/stet${pathOf(run)}/seek`, {
-      method: "POST",
-      body,
-    });
-    run.report(answer, () => run.table(["STREAM", "NEXT OFFSET"], Object.entries(answer.offsets)));
-  });
+  return withAction<{ readonly stream?: string }>(
+    withRequestTimeout(command, "60s"),
+    async (run) => {
+      const [, position = ""] = run.parameters;
+      const { id, source } = await run.client.call<SubscriptionBody>(pathOf(run));
+      const { stream } = run.options;
+      const body = { to: /^\d+$/.test(position) ? Number(position) : position, stream };
+      const part = stream === "unknown" ? "the partitions without a place" : `partition ${stream}`;
+      const start = position === "group" ? "the offsets of its group" : position;
+      const text = () =>
+        `${id} will read ${stream === undefined ? "" : `${part} of `}${source} from ` +
+        `${start}. Records from there on become calls again; unread ones before it are skipped.`;
+      if (!(await run.agreeTo({ id, ...body }, text, "Seek?"))) return 0;
+      const answer = await run.client.call<SeekSubscriptionReply>(`/stet${pathOf(run)}/seek`, {
+        method: "POST",
+        body,
+      });
+      run.report(answer, () =>
+        run.table(["STREAM", "NEXT OFFSET"], Object.entries(answer.offsets)),
+      );
+    },
+  );
 }
 
 function deleteCommand(): Command {
   const command = changingCommand("delete", "delete a subscription; the calls that it made go on")
     .alias("rm")
     .argument(...ID);
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const subscription = await run.client.call<SubscriptionBody>(pathOf(run));
     const { id, source, sink } = subscription;
     const text = () => `${id} reads ${source}, and calls ${sink}`;
@@ -269,7 +277,7 @@ function outboxSqlCommand(): Command {
     "name of the table",
     DEFAULT_TABLE,
   );
-  return runs<{ readonly table: string }>(command, async (run) => {
+  return withAction<{ readonly table: string }>(command, async (run) => {
     const sql = defineTable(run.options.table);
     if (sql === undefined) throw usageError(`--table: ${TABLE_NAME_RULE}`);
     run.report({ sql }, sql);

@@ -5,7 +5,7 @@ import { formatAge } from "../operator/operator-values.ts";
 export const TIME_FORMATS = ["human", "iso8601", "rfc2822"] as const;
 
 /** Formats times as `--time-format` specifies, relative to the start of the command. */
-export class Times {
+export class TimeFormatter {
   readonly #format: string;
   readonly #nowMs: number;
 

@@ -4,10 +4,16 @@ import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import type { SavedView, SavedViewList } from "#core/api-types/saved-views";
 import { parseFilter } from "#core/filter-words/index";
-import { adminCommand, changingCommand, commandGroup, type Run, runs } from "../command.ts";
+import {
+  adminCommand,
+  type CommandRun,
+  changingCommand,
+  commandGroup,
+  withAction,
+} from "../command.ts";
 import { notFound, usageError } from "../operator/operator-error.ts";
 import { parseCount } from "../operator/operator-values.ts";
-import { joinWords } from "./invocations/invocation-filter.ts";
+import { joinFilterWords } from "./invocations/invocation-filter.ts";
 import { listByWords } from "./invocations/list-by-words.ts";
 import { printQuery } from "./sql-command.ts";
 
@@ -25,7 +31,7 @@ export function viewsCommands(): Command {
 }
 
 function listCommand(): Command {
-  return runs(adminCommand("list", "list the saved views").alias("ls"), async (run) => {
+  return withAction(adminCommand("list", "list the saved views").alias("ls"), async (run) => {
     const views = await listViews(run);
     run.report({ views }, () =>
       run.table(
@@ -55,7 +61,7 @@ function saveCommand(): Command {
     .option("--link <url>", "save this page of the console instead")
     .option("--description <text>", "what it is for")
     .option("--replace", "replace a view of this name");
-  return runs<SaveOptions>(command, async (run) => {
+  return withAction<SaveOptions>(command, async (run) => {
     const [name = "", ...words] = run.parameters;
     const { description, replace, dryRun } = run.options;
     const link = linkOf(words, run.options);
@@ -76,7 +82,7 @@ function linkOf(words: readonly string[], { sql, link }: SaveOptions): string {
   }
   if (link !== undefined) return link.replace(/^[^?]*?\/ui(?:\/|$)/, "");
   if (sql !== undefined) return `sql?${new URLSearchParams({ q: sql })}`;
-  const show = joinWords(words);
+  const show = joinFilterWords(words);
   const parsed = parseFilter(show);
   if (!parsed.ok) throw usageError(parsed.problem);
   return `invocations?${new URLSearchParams({ show })}`;
@@ -87,7 +93,7 @@ function showCommand(): Command {
     .argument("<name>", "name of the view")
     .option("--limit <count>", "invocations at most", "100")
     .option("--jsonl", "print the rows of a query as a JSON object per line");
-  return runs<{ readonly limit: string; readonly jsonl?: true }>(command, async (run) => {
+  return withAction<{ readonly limit: string; readonly jsonl?: true }>(command, async (run) => {
     const view = await requireView(run);
     const { words, sql } = contentOf(view.link);
     const url = addressOf(run, view.name);
@@ -104,7 +110,7 @@ function deleteCommand(): Command {
   const command = changingCommand("delete", "delete a view, for everyone")
     .alias("rm")
     .argument("<name>", "name of the view");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const view = await requireView(run);
     const text = () => `${view.name}: /ui/${view.link}`;
     if (!(await run.agreeTo({ view }, text, "Delete this view for everyone?"))) return;
@@ -123,11 +129,11 @@ function contentOf(link: string): { readonly words?: string; readonly sql?: stri
   return sql === null ? {} : { sql };
 }
 
-async function listViews({ client }: Run): Promise<readonly SavedView[]> {
+async function listViews({ client }: CommandRun): Promise<readonly SavedView[]> {
   return (await client.call<SavedViewList>(PATH)).views;
 }
 
-async function requireView(run: Run): Promise<SavedView> {
+async function requireView(run: CommandRun): Promise<SavedView> {
   const [name] = run.parameters;
   const view = (await listViews(run)).find((each) => each.name === name);
   if (view !== undefined) return view;
@@ -139,6 +145,6 @@ function pathOf(name: string): string {
 }
 
 /** Returns the permanent URL of a view, which stays valid when the view is replaced. */
-function addressOf({ client }: Run, name: string): string {
+function addressOf({ client }: CommandRun, name: string): string {
   return client.url.replace(/\/$/, "") + urlPath`/ui/views/${name}`;
 }

@@ -1,9 +1,15 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../command.ts";
+import {
+  type CommandRun,
+  changingCommand,
+  commandGroup,
+  watchedCommand,
+  withAction,
+} from "../command.ts";
 import { notFound } from "../operator/operator-error.ts";
 import { parseCount } from "../operator/operator-values.ts";
-import { literal } from "./sql-text.ts";
+import { sqlLiteral } from "./sql-text.ts";
 
 /** A row with the columns listed below. Null columns are missing. */
 type Row = Readonly<Record<string, string | number | boolean>>;
@@ -67,7 +73,7 @@ function changeCommands(): Command[] {
   ] as const;
   return verbs.map(([verb, description, done]) => {
     const command = changingCommand(verb, description).argument("<id>", "id of the queue");
-    return runs(command, async (run) => {
+    return withAction(command, async (run) => {
       const { client, options, parameters } = run;
       const [id = ""] = parameters;
       const isDryRun = options.dryRun === true;
@@ -87,7 +93,7 @@ function listCommand(): Command {
   const command = watchedCommand("list", "list the queues, the busiest first")
     .alias("ls")
     .option("--limit <count>", "so many at most", "100");
-  return runs<ListOptions>(command, async (run) => {
+  return withAction<ListOptions>(command, async (run) => {
     const limit = parseCount(run.options.limit, { min: 1, name: "limit" });
     const queues = await run.client.rows<Row>(
       `SELECT ${Object.keys(QUEUE)} FROM sys_vqueue_meta ORDER BY ${BUSIEST_FIRST} LIMIT ${limit}`,
@@ -102,10 +108,10 @@ function describeCommand(): Command {
     .argument("<id>", "id of the queue")
     .option("--limit <count>", "entries at most", "100")
     .option("--newest-first", "the newest entries first");
-  return runs<ListOptions>(command, async (run) => {
+  return withAction<ListOptions>(command, async (run) => {
     const { client, options, parameters } = run;
     const limit = parseCount(options.limit, { min: 1, name: "limit" });
-    const where = `WHERE id = ${literal(parameters[0] ?? "")}`;
+    const where = `WHERE id = ${sqlLiteral(parameters[0] ?? "")}`;
     const order = options.newestFirst === true ? " ORDER BY sequence_number DESC" : "";
     const [queues, entries] = await Promise.all([
       client.rows<Row>(`SELECT ${Object.keys(QUEUE)} FROM sys_vqueue_meta ${where}`),
@@ -125,7 +131,7 @@ function describeCommand(): Command {
 }
 
 function tableOf(
-  { table, times }: Run,
+  { table, times }: CommandRun,
   columns: typeof QUEUE | typeof ENTRY,
   rows: readonly Row[],
 ) {

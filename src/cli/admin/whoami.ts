@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { VersionReply } from "#core/api-types/server";
-import { adminCommand, runs } from "../command.ts";
+import { adminCommand, withAction } from "../command.ts";
 import { findAdmin } from "./admin-address.ts";
 import { findLogin } from "./kept-logins.ts";
 
@@ -9,13 +9,13 @@ export function whoamiCommand(): Command {
     "whoami",
     "show which server the commands use, and whether it answers",
   );
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const { client, options, environment } = run;
     const address = findAdmin(options, environment.variables);
     const login = findLogin(address.folder, address.admin);
     const version = await client.call<VersionReply>("/version");
     await client.fetch("/health");
-    const facts = {
+    const info = {
       admin: client.shownUrl,
       ingress: version.ingress_endpoint ?? address.ingress,
       environment: address.environment,
@@ -24,10 +24,10 @@ export function whoamiCommand(): Command {
       server: version.stet_version === undefined ? version.version : `stet ${version.stet_version}`,
       compatible_with: version.version,
     };
-    run.report(facts, () =>
+    run.report(info, () =>
       run.table(
         ["WHAT", "VALUE"],
-        Object.entries(facts).map(([what, value]) => [what.replaceAll("_", " "), value]),
+        Object.entries(info).map(([what, value]) => [what.replaceAll("_", " "), value]),
       ),
     );
   });
@@ -35,7 +35,7 @@ export function whoamiCommand(): Command {
 
 export function openapiCommand(): Command {
   const command = adminCommand("openapi", "print the description of the admin API");
-  return runs(command, async ({ client, terminal }) => {
+  return withAction(command, async ({ client, terminal }) => {
     terminal.print((await client.fetch("/openapi")).toString().trimEnd());
   });
 }

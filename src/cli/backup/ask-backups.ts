@@ -1,12 +1,12 @@
-import type { Run } from "../command.ts";
+import type { CommandRun } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 
 /**
  * Calls an operation of the cluster's backup service. The response waits for the object store, so a
  * timeout gets advice about the store.
  */
-export async function askBackups<T>(
-  { cluster }: Pick<Run, "cluster">,
+export async function callBackupService<T>(
+  { cluster }: Pick<CommandRun, "cluster">,
   action: "create" | "delete" | "list" | "status" | "takeOver",
   request?: object,
 ): Promise<T> {

@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import type { BackupList, BackupStatus } from "#core/api-types/backups";
-import { commandGroup, operatorCommand, runs, withConfirmation } from "../command.ts";
+import { commandGroup, operatorCommand, withAction, withConfirmation } from "../command.ts";
 import { notFound } from "../operator/operator-error.ts";
-import { askBackups } from "./ask-backups.ts";
-import { readingCommand, type SourceOptions } from "./backup-options.ts";
+import { callBackupService } from "./ask-backups.ts";
+import { type BackupSourceOptions, backupSourceCommand } from "./backup-options.ts";
 import { createCommand } from "./create-backup.ts";
-import { describeList, describeStatus } from "./describe-backups.ts";
-import { readPresent } from "./moments.ts";
+import { describeBackupList, describeBackupStatus } from "./describe-backups.ts";
+import { readLocalTime } from "./moments.ts";
 import { restoreCommand } from "./restore-backup.ts";
 import { verifyCommand } from "./verify-backup.ts";
 
@@ -22,19 +22,21 @@ export function backupCommands(): Command {
 }
 
 function listCommand(): Command {
-  const command = readingCommand(
+  const command = backupSourceCommand(
     "list",
     "show the backups, and the moments that can be restored",
   ).alias("ls");
-  return runs<SourceOptions>(command, async (run) => {
-    const { askCluster, findPlace, listBackups, withStore } = await import("./backup-source.ts");
-    const place = await findPlace(run);
+  return withAction<BackupSourceOptions>(command, async (run) => {
+    const { askCluster, findBackupLocation, listBackups, withStore } = await import(
+      "./backup-source.ts"
+    );
+    const location = await findBackupLocation(run);
     const clusters =
-      place === undefined
+      location === undefined
         ? foldersOf(await askCluster<BackupList>(run, "list"))
-        : await withStore(run, place, listBackups);
-    const texts = clusters.map((list) => describeList(list, readPresent()));
-    run.report({ clusters }, texts.join("\n\n") || `There are no backups at ${place}.`);
+        : await withStore(run, location, listBackups);
+    const texts = clusters.map((list) => describeBackupList(list, readLocalTime()));
+    run.report({ clusters }, texts.join("\n\n") || `There are no backups at ${location}.`);
   });
 }
 
@@ -43,9 +45,9 @@ function deleteCommand(): Command {
     .alias("rm")
     .argument("<name>", 'as "stet backup list" shows it')
     .option("--dry-run", "only show what would be deleted");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const [name] = run.parameters;
-    const own = await askBackups<BackupList>(run, "list");
+    const own = await callBackupService<BackupList>(run, "list");
     const list = foldersOf(own).findLast(({ backups }) => backups.some((it) => it.name === name));
     if (list === undefined) {
       const advice = '"stet backup list" shows the names';
@@ -56,7 +58,7 @@ function deleteCommand(): Command {
       `Delete backup "${name}" at ${list.location}. ` +
       (others === 0 ? "It is the only one." : `Other backups there: ${others}.`);
     if (!(await run.agreeTo({ name }, () => text, "This cannot be undone."))) return 0;
-    run.report(await askBackups(run, "delete", { name }), `Deleted backup "${name}".`);
+    run.report(await callBackupService(run, "delete", { name }), `Deleted backup "${name}".`);
     return 0;
   });
 }
@@ -78,14 +80,14 @@ function takeOverCommand(): Command {
   )
     .argument("[fingerprint]", 'name of the folder, as "stet backup list --from" shows it')
     .addHelpText("after", TAKE_OVER_HELP);
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const [fingerprint] = run.parameters;
     await run.confirm(
       "The cluster that has written these backups can no longer do so. They get the keys and " +
         "tokens of this cluster, whose retention removes them.",
     );
-    const status = await askBackups<BackupStatus>(run, "takeOver", { fingerprint });
-    run.report(status, () => describeStatus(status, readPresent()));
+    const status = await callBackupService<BackupStatus>(run, "takeOver", { fingerprint });
+    run.report(status, () => describeBackupStatus(status, readLocalTime()));
   });
 }
 

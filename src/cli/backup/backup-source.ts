@@ -21,11 +21,11 @@ import { ServerError } from "#core/errors/index";
 import type { LoadedConfiguration } from "#platform/config/index";
 import { openStore } from "#platform/object-store/configured-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
-import type { Run } from "../command.ts";
+import type { CommandRun } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
-import { askBackups } from "./ask-backups.ts";
-import type { ChoiceOptions, SourceOptions } from "./backup-options.ts";
-import { formatMoment, parseMoment, readPresent } from "./moments.ts";
+import { callBackupService } from "./ask-backups.ts";
+import type { BackupSourceOptions, RestorePointOptions } from "./backup-options.ts";
+import { formatPointInTime, parsePointInTime, readLocalTime } from "./moments.ts";
 import type { NodeSettings } from "./restored-settings.ts";
 
 export { listBackups, verifyRestorePoint } from "#backup/backups/index";
@@ -34,7 +34,7 @@ export { listBackups, verifyRestorePoint } from "#backup/backups/index";
  * TLS keys, which are ignored: the same variables also name the command's own certificate, and
  * reading a store needs none of them.
  */
-const OF_TLS = /^(tls\.|join-token$|admin\.certificate-roles)/;
+const TLS_KEYS = /^(tls\.|join-token$|admin\.certificate-roles)/;
 
 const ISO_TIMES = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g;
 
@@ -42,8 +42,8 @@ const ISO_TIMES = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g;
  * Loads the configuration from the file and the environment, as a node with these settings would.
  */
 export async function readConfiguration(
-  { options, environment }: Run<SourceOptions>,
-  settings: Partial<NodeSettings> = { omits: (key) => OF_TLS.test(key) },
+  { options, environment }: CommandRun<BackupSourceOptions>,
+  settings: Partial<NodeSettings> = { omits: (key) => TLS_KEYS.test(key) },
 ): Promise<LoadedConfiguration> {
   const { ConfigurationError, loadConfiguration } = await import("#platform/config/index");
   try {
@@ -65,23 +65,25 @@ export async function readConfiguration(
  * Returns the location of the backups from flags or the configuration, or undefined if the cluster
  * must be queried for it.
  */
-export async function findPlace(run: Run<SourceOptions>): Promise<string | undefined> {
+export async function findBackupLocation(
+  run: CommandRun<BackupSourceOptions>,
+): Promise<string | undefined> {
   const { from, admin, address, environment } = run.options;
   if (from !== undefined) return urlOf(from);
   if ((admin ?? address ?? environment) !== undefined) return undefined;
   const { backup, snapshots } = (await readConfiguration(run)).configuration;
-  const place = backup.destination ?? snapshots.restoreFrom;
-  if (place !== undefined || run.options.configFile === undefined) return place;
+  const location = backup.destination ?? snapshots.restoreFrom;
+  if (location !== undefined || run.options.configFile === undefined) return location;
   throw usageError(
     `"${run.options.configFile}" has no backup.destination: say with --from where the backups are`,
   );
 }
 
-function urlOf(place: string): string {
-  if (/^((s3|gs|az):\/\/[^/]|file:\/\/\/.)/.test(place)) return place;
-  if (place !== "" && !/^\w+:\//.test(place)) return pathToFileURL(place).href;
+function urlOf(location: string): string {
+  if (/^((s3|gs|az):\/\/[^/]|file:\/\/\/.)/.test(location)) return location;
+  if (location !== "" && !/^\w+:\//.test(location)) return pathToFileURL(location).href;
   throw usageError(
-    `"${maskAddress(place)}" is no place for backups: expected s3://bucket/prefix, ` +
+    `"${maskAddress(location)}" is no place for backups: expected s3://bucket/prefix, ` +
       "gs://bucket/prefix, az://container/prefix, or a folder",
   );
 }
@@ -91,8 +93,8 @@ function urlOf(place: string): string {
  * environment.
  */
 export async function withStore<T>(
-  run: Run<SourceOptions>,
-  place: string,
+  run: CommandRun<BackupSourceOptions>,
+  location: string,
   use: (root: ObjectStore) => Promise<T>,
 ): Promise<T> {
   const { configuration } = await readConfiguration(run);
@@ -103,12 +105,12 @@ export async function withStore<T>(
   const system = { clock: systemClock, scheduler: systemScheduler, random: systemRandom };
   const root = openStore(
     { ...system, configuration, environment: variables, mayAskInstance, logger, world: {} },
-    { destination: place, isReadOnly: true, section: "backup" },
+    { destination: location, isReadOnly: true, section: "backup" },
   );
   try {
     return await use(root);
   } catch (error) {
-    throw inWordsOfCommand(error);
+    throw rewordForCommand(error);
   } finally {
     root.close();
   }
@@ -118,10 +120,10 @@ export async function withStore<T>(
  * Rewords a server error for the command line, with times in the operator's zone and advice that
  * does not assume a node.
  */
-function inWordsOfCommand(error: unknown): unknown {
+function rewordForCommand(error: unknown): unknown {
   if (!(error instanceof ServerError)) return error;
-  const { zone } = readPresent();
-  const message = error.message.replace(ISO_TIMES, (time) => formatMoment(time, zone));
+  const { zone } = readLocalTime();
+  const message = error.message.replace(ISO_TIMES, (time) => formatPointInTime(time, zone));
   const isOfStore = error.code.startsWith("OBJECT_STORE_");
   const advice = "Check the place, the network to it, and the credentials";
   return new OperatorError(error.code, message, { cause: error, ...(isOfStore && { advice }) });
@@ -129,16 +131,16 @@ function inWordsOfCommand(error: unknown): unknown {
 
 /** Finds the backup and the point in time that the arguments select, and passes them to `use`. */
 export async function withRestorePoint<T>(
-  run: Run<ChoiceOptions>,
+  run: CommandRun<RestorePointOptions>,
   use: (origin: RestoredBackup, point: RestorePoint) => Promise<T>,
 ): Promise<T> {
   const [name] = run.parameters;
   const { at } = run.options;
-  const atMs = at === undefined ? undefined : parseMoment(at, readPresent());
-  const given = await findPlace(run);
+  const atMs = at === undefined ? undefined : parsePointInTime(at, readLocalTime());
+  const given = await findBackupLocation(run);
   const status = given === undefined ? await askCluster<BackupStatus>(run, "status") : undefined;
-  const { destination: place = given ?? status?.location ?? "", heir } = status?.inherited ?? {};
-  return await withStore(run, place, async (root) => {
+  const { destination: location = given ?? status?.location ?? "", heir } = status?.inherited ?? {};
+  return await withStore(run, location, async (root) => {
     const point = await chooseRestorePoint(root, { name, atMs, heir });
     const { store, manifest, timeMs } = point;
     const time = new Date(timeMs).toISOString();
@@ -152,7 +154,7 @@ export async function withRestorePoint<T>(
  * @throws ServerError `BACKUP_KEY_MISMATCH`
  */
 export async function tryMasterKey(
-  run: Run<SourceOptions>,
+  run: CommandRun<BackupSourceOptions>,
   { store }: RestorePoint,
 ): Promise<string | undefined> {
   const keys = (await readNewestDocuments(store)).documents.find(
@@ -174,9 +176,9 @@ export async function tryMasterKey(
 }
 
 /** Queries the cluster when no option gives the location of the backups. */
-export async function askCluster<T>(run: Run, service: "status" | "list"): Promise<T> {
+export async function askCluster<T>(run: CommandRun, service: "status" | "list"): Promise<T> {
   try {
-    return await askBackups<T>(run, service);
+    return await callBackupService<T>(run, service);
   } catch (error) {
     const { code, message } = error as OperatorError;
     if (code !== "UNREACHABLE") throw error;

@@ -1,11 +1,11 @@
 import type { Command } from "commander";
 import { formatSize } from "#base/format-size";
 import type { BackupList, BackupName, BackupStatus, BackupSummary } from "#core/api-types/backups";
-import { operatorCommand, type Run, runs } from "../command.ts";
+import { type CommandRun, operatorCommand, withAction } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import { formatAge } from "../operator/operator-values.ts";
-import { askBackups } from "./ask-backups.ts";
-import { formatMoment, readPresent } from "./moments.ts";
+import { callBackupService } from "./ask-backups.ts";
+import { formatPointInTime, readLocalTime } from "./moments.ts";
 import { showProgress } from "./progress.ts";
 
 interface CreateOptions {
@@ -18,7 +18,10 @@ const PAUSE_MS = 250;
 /** Maximum time that status requests may keep failing, for example while leaders change. */
 const SILENCE_MS_MAX = 60_000;
 /** Error codes of permanent failures, which a retry cannot fix. */
-const LASTING: ReadonlySet<string> = new Set(["BACKUP_NOT_COMPLETED", "ROLE_INSUFFICIENT"]);
+const PERMANENT_ERRORS: ReadonlySet<string> = new Set([
+  "BACKUP_NOT_COMPLETED",
+  "ROLE_INSUFFICIENT",
+]);
 
 const REMARKS = `
 The cluster goes on working meanwhile. Ctrl-C ends the waiting, not the backup.`;
@@ -29,9 +32,9 @@ export function createCommand(): Command {
     .option("--full", "also write the parts that have not changed since the last backup")
     .option("--no-wait", "end as soon as the backup has begun")
     .addHelpText("after", REMARKS);
-  return runs<CreateOptions>(command, async (run) => {
+  return withAction<CreateOptions>(command, async (run) => {
     const { name: wanted, full: isFull, wait } = run.options;
-    const { name } = await askBackups<BackupName>(run, "create", { name: wanted, isFull });
+    const { name } = await callBackupService<BackupName>(run, "create", { name: wanted, isFull });
     if (!wait) {
       run.report(
         { name },
@@ -43,7 +46,7 @@ export function createCommand(): Command {
     const { time, bytes, writtenBytes, durationMs } = backup;
     run.report(
       backup,
-      `Backup "${name}" has everything up to ${formatMoment(time, readPresent().zone)}: ` +
+      `Backup "${name}" has everything up to ${formatPointInTime(time, readLocalTime().zone)}: ` +
         `${formatSize(bytes)}, of which ${formatSize(writtenBytes)} were written, in ` +
         `${formatAge(Math.round(durationMs))}.`,
     );
@@ -51,21 +54,21 @@ export function createCommand(): Command {
   });
 }
 
-async function awaitBackup(run: Run, name: string): Promise<BackupSummary> {
+async function awaitBackup(run: CommandRun, name: string): Promise<BackupSummary> {
   const { environment } = run;
   const show = showProgress(run);
-  let heardAtMs = environment.monotonicMs();
+  let respondedAtMs = environment.monotonicMs();
   try {
     for (;;) {
       await environment.pause(PAUSE_MS);
       try {
-        const found = await lookFor(run, name);
+        const found = await pollBackup(run, name);
         if (typeof found !== "string") return found;
-        heardAtMs = environment.monotonicMs();
+        respondedAtMs = environment.monotonicMs();
         show(found);
       } catch (error) {
-        const isOver = environment.monotonicMs() - heardAtMs > SILENCE_MS_MAX;
-        if (isOver || LASTING.has((error as OperatorError).code)) throw error;
+        const isOver = environment.monotonicMs() - respondedAtMs > SILENCE_MS_MAX;
+        if (isOver || PERMANENT_ERRORS.has((error as OperatorError).code)) throw error;
       }
     }
   } finally {
@@ -74,7 +77,7 @@ async function awaitBackup(run: Run, name: string): Promise<BackupSummary> {
 }
 
 /** Returns the backup if it is complete, or a progress text while it runs. */
-async function lookFor({ cluster }: Run, name: string): Promise<BackupSummary | string> {
+async function pollBackup({ cluster }: CommandRun, name: string): Promise<BackupSummary | string> {
   const { running, last, failure } = await cluster.call<BackupStatus>("backups.status");
   if (running?.name === name) {
     const { partitionsDone, partitionCount, bytes } = running;

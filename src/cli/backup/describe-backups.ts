@@ -9,10 +9,10 @@ import type {
 } from "#core/api-types/backups";
 import { formatAge } from "../operator/operator-values.ts";
 import { renderTable } from "../operator/table.ts";
-import { formatMoment, type Present } from "./moments.ts";
+import { formatPointInTime, type LocalTime } from "./moments.ts";
 
 /** Describes the backups of one cluster, and the points in time that can be restored. */
-export function describeList(list: BackupList, { zone }: Present): string {
+export function describeBackupList(list: BackupList, { zone }: LocalTime): string {
   const { clusterName, location, backups, windows } = list;
   const title = `Cluster "${clusterName}", at ${location}`;
   if (backups.length === 0) return `${title}\n\nNo backups yet: "stet backup create" makes one.`;
@@ -20,7 +20,7 @@ export function describeList(list: BackupList, { zone }: Present): string {
     ["NAME", "TIME", "SIZE", "WRITTEN", "TOOK", "PARTITIONS", "BUILD", "FORMAT"],
     backups.map((backup) => [
       backup.name,
-      formatMoment(backup.time, zone),
+      formatPointInTime(backup.time, zone),
       formatSize(backup.bytes),
       formatSize(backup.writtenBytes),
       formatAge(Math.round(backup.durationMs)),
@@ -31,7 +31,10 @@ export function describeList(list: BackupList, { zone }: Present): string {
   );
   const spans = windows
     .filter(({ from, until }) => from !== until)
-    .map(({ from, until }) => `  from ${formatMoment(from, zone)} to ${formatMoment(until, zone)}`);
+    .map(
+      ({ from, until }) =>
+        `  from ${formatPointInTime(from, zone)} to ${formatPointInTime(until, zone)}`,
+    );
   const moments =
     spans.length === 0
       ? "A restore can go to each of these backups; the log between them is not archived."
@@ -40,7 +43,7 @@ export function describeList(list: BackupList, { zone }: Present): string {
 }
 
 /** Returns the lines about backups in a cluster's status. */
-export function describeStatus(status: BackupStatus, { nowMs }: Present): string {
+export function describeBackupStatus(status: BackupStatus, { nowMs }: LocalTime): string {
   const { location, count, last, running, failure, intervalMs, archive } = status;
   const { gap, isTaken, keysFailure, inherited } = status;
   if (isTaken) return `Backups: none are made, since another copy writes to ${location}`;
@@ -74,9 +77,9 @@ function describeArchive(
 /** Describes the backup that a cluster was, or will be, restored from. */
 export function describeOrigin(
   { name, location, time }: RestoredBackup,
-  { zone }: Present,
+  { zone }: LocalTime,
 ): string {
-  return `backup "${name}" at ${location}, as of ${formatMoment(time, zone)}`;
+  return `backup "${name}" at ${location}, as of ${formatPointInTime(time, zone)}`;
 }
 
 export function describeContents(contents: RestoredContents): string {

@@ -3,7 +3,7 @@ import { parseDurationMs } from "#base/duration";
 import { usageError } from "../operator/operator-error.ts";
 
 /** The current time and the local time zone. */
-export interface Present {
+export interface LocalTime {
   readonly nowMs: number;
   /** An IANA time zone, such as `Europe/Berlin`. */
   readonly zone: string;
@@ -16,7 +16,7 @@ const ZONE = /(?<zone>Z|UTC|GMT|[+-]\d\d(?::?\d\d)?|[a-z]+\/[\w/+-]+)/.source;
 const MOMENT = new RegExp(`^(?:${DAY})?${CLOCK}(?: ?(?<half>[ap]m)\\b)?(?: ?${ZONE})?$`, "i");
 
 /** Returns the current time and the time zone of this process. */
-export function readPresent(): Present {
+export function readLocalTime(): LocalTime {
   const zone: string | undefined = new Intl.DateTimeFormat().resolvedOptions().timeZone;
   return { nowMs: Date.now(), zone: zone === undefined || zone === "Etc/Unknown" ? "UTC" : zone };
 }
@@ -26,7 +26,7 @@ export function readPresent(): Present {
  * 14:05`, or ISO 8601.
  * @throws OperatorError `USAGE` if the time is invalid, ambiguous or in the future
  */
-export function parseMoment(typed: string, present: Present): number {
+export function parsePointInTime(typed: string, present: LocalTime): number {
   const text = typed.trim().replace(/\s+/g, " ");
   const atMs = readAgo(text, present) ?? readClock(text, present);
   if (atMs === undefined || Number.isNaN(new Date(atMs).getTime())) {
@@ -36,22 +36,22 @@ export function parseMoment(typed: string, present: Present): number {
     );
   }
   if (atMs <= present.nowMs) return atMs;
-  const [at, now] = [atMs, present.nowMs].map((each) => formatMoment(each, present.zone));
+  const [at, now] = [atMs, present.nowMs].map((each) => formatPointInTime(each, present.zone));
   throw usageError(`"${typed}" is in the future: it means ${at}, and now it is ${now}`);
 }
 
 /**
- * Formats a time with its UTC offset, in a form that `parseMoment` accepts: `2026-01-31 14:05:00
+ * Formats a time with its UTC offset, in a form that `parsePointInTime` accepts: `2026-01-31 14:05:00
  * +01:00`.
  */
-export function formatMoment(at: number | string, zone: string): string {
+export function formatPointInTime(at: number | string, zone: string): string {
   const atMs = new Date(at).getTime();
   const offset = offsetAt(atMs, zone);
   const clock = new Date(atMs + offsetMsOf(offset)).toISOString().replace(/(\.000)?Z$/, "");
   return `${clock.replace("T", " ")} ${offset === "+00:00" ? "UTC" : offset}`;
 }
 
-function readAgo(text: string, { nowMs }: Present): number | undefined {
+function readAgo(text: string, { nowMs }: LocalTime): number | undefined {
   const duration = /^(.+) ago$/.exec(text.toLowerCase())?.[1]?.replace(/^an? /, "1 ");
   try {
     return duration === undefined ? undefined : nowMs - Math.round(parseDurationMs(duration));
@@ -60,7 +60,7 @@ function readAgo(text: string, { nowMs }: Present): number | undefined {
   }
 }
 
-function readClock(text: string, present: Present): number | undefined {
+function readClock(text: string, present: LocalTime): number | undefined {
   const found = MOMENT.exec(text)?.groups;
   if (found === undefined) return undefined;
   const { day = "today", minute, second = "00", part = "", half } = found;
@@ -77,7 +77,7 @@ function readClock(text: string, present: Present): number | undefined {
   if (other === undefined) return first;
   throw usageError(
     `There was "${text}" twice in ${zone}, since clocks went back: write ` +
-      `"${formatMoment(first, zone)}" or "${formatMoment(other, zone)}"`,
+      `"${formatPointInTime(first, zone)}" or "${formatPointInTime(other, zone)}"`,
   );
 }
 
@@ -86,7 +86,7 @@ function hourOf(hour: number, half: string | undefined): number {
   return hour > 12 ? Number.NaN : (hour % 12) + (half === "pm" ? 12 : 0);
 }
 
-function dateOf(day: string, { nowMs, zone }: Present): string {
+function dateOf(day: string, { nowMs, zone }: LocalTime): string {
   if (day !== "today" && day !== "yesterday") return day;
   const clockMs = nowMs + offsetMsOf(offsetAt(nowMs, zone)) - (day === "today" ? 0 : DAY_MS);
   return new Date(clockMs).toISOString().slice(0, 10);

@@ -1,4 +1,4 @@
-import type { Run } from "../command.ts";
+import type { CommandRun } from "../command.ts";
 
 /** Minimum interval between progress lines when the output is not a terminal. */
 const LINE_MS = 10_000;
@@ -8,7 +8,7 @@ const STATUS_MS = 100;
 /**
  * Returns a function that shows progress at a limited rate. An empty text clears the status line.
  */
-export function showProgress({ terminal, environment }: Run): (text: string) => void {
+export function showProgress({ terminal, environment }: CommandRun): (text: string) => void {
   let shownAtMs = environment.monotonicMs();
   return (text) => {
     if (text === "") return terminal.status("");

@@ -4,16 +4,16 @@ import process from "node:process";
 import type { Command } from "commander";
 import type { RestoredBackup } from "#core/api-types/backups";
 import type { StetConfiguration } from "#platform/config/index";
-import { type Run, runs, withConfirmation } from "../command.ts";
+import { type CommandRun, withAction, withConfirmation } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import { formatReplication, parseCount, parseReplication } from "../operator/operator-values.ts";
-import { type ChoiceOptions, choosingCommand } from "./backup-options.ts";
+import { type RestorePointOptions, restorePointCommand } from "./backup-options.ts";
 import { describeOrigin } from "./describe-backups.ts";
-import { formatMoment, parseMoment, readPresent } from "./moments.ts";
+import { formatPointInTime, parsePointInTime, readLocalTime } from "./moments.ts";
 import { type ReadyNode, runRestoredNode } from "./restored-node.ts";
-import { type NodeSettings, settingsOf } from "./restored-settings.ts";
+import { type NodeSettings, restoredNodeSettings } from "./restored-settings.ts";
 
-interface RestoreOptions extends ChoiceOptions {
+interface RestoreOptions extends RestorePointOptions {
   readonly paused?: true;
   readonly replace?: true;
   readonly baseDir?: string;
@@ -41,7 +41,7 @@ const REPLACING = [
 
 export function restoreCommand(): Command {
   const command = withConfirmation(
-    choosingCommand("restore", "start a new cluster from a backup, as of any moment"),
+    restorePointCommand("restore", "start a new cluster from a backup, as of any moment"),
   )
     .option("--paused", 'run nothing until "stet cluster resume"')
     .option("--replace", "replace a lost cluster: use the configured folder, ports and destination")
@@ -54,9 +54,9 @@ export function restoreCommand(): Command {
     .option("--replication <replicas>", "once more nodes have joined: 2, or {zone: 2, node: 3}")
     .option("--dry-run", "only show the backup, the moment and the folder")
     .addHelpText("after", REMARKS);
-  return runs<RestoreOptions>(command, async (run) => {
+  return withAction<RestoreOptions>(command, async (run) => {
     const { paused: isPaused = false, replace, dryRun } = run.options;
-    const wishes = wishesOf(run.options);
+    const overrides = overridesOf(run.options);
     const { readConfiguration, tryMasterKey, withRestorePoint } = await import(
       "./backup-source.ts"
     );
@@ -66,7 +66,7 @@ export function restoreCommand(): Command {
       return chosen;
     });
     const purpose = replace ? "replace" : "drill";
-    const settings = settingsOf({ purpose, origin, isPaused, wishes });
+    const settings = restoredNodeSettings({ purpose, origin, isPaused, overrides });
     const { configuration, omitted } = await readConfiguration(run, settings);
     const folder = resolve(configuration.node.baseFolder);
     refuseData(folder, configuration.node);
@@ -88,7 +88,7 @@ interface Plan extends RestoredBackup {
   readonly omitted: readonly string[];
 }
 
-function wishesOf({ baseDir, replace, listen, partitions, replication }: RestoreOptions) {
+function overridesOf({ baseDir, replace, listen, partitions, replication }: RestoreOptions) {
   const now = new Date().toISOString().replace(/[-:]|\.\d+/g, "");
   const count = partitions && parseCount(partitions, { min: 1, name: "number of partitions" });
   return {
@@ -116,17 +116,18 @@ function refuseData(folder: string, { folderName }: StetConfiguration["node"]): 
 }
 
 function describePlan(
-  { options }: Run<RestoreOptions>,
+  { options }: CommandRun<RestoreOptions>,
   plan: Plan,
   { defaultReplication }: StetConfiguration["node"],
 ): string {
   const warning = defaultReplication.nodeCopies === 1 ? ONE_COPY : "";
   const replication = `Replication: ${formatReplication(defaultReplication)}${warning}`;
-  const present = readPresent();
-  const asked = options.at && formatMoment(parseMoment(options.at, present), present.zone);
+  const present = readLocalTime();
+  const requestedTime =
+    options.at && formatPointInTime(parsePointInTime(options.at, present), present.zone);
   return [
     `Restoring ${describeOrigin(plan, present)}`,
-    ...(asked ? [`You asked for ${asked}.`] : []),
+    ...(requestedTime ? [`You asked for ${requestedTime}.`] : []),
     `Data: ${plan.folder}`,
     ...(options.replace ? [replication] : []),
     ...(plan.omitted.length === 0
@@ -136,7 +137,7 @@ function describePlan(
 }
 
 async function restore(
-  run: Run<RestoreOptions>,
+  run: CommandRun<RestoreOptions>,
   plan: Plan,
   { settings, node }: { readonly settings: NodeSettings; readonly node: StetConfiguration["node"] },
 ): Promise<0 | 1> {

@@ -3,9 +3,9 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { formatSize } from "#base/format-size";
 import type { RestoredContents } from "#core/api-types/backups";
-import type { Run } from "../command.ts";
+import type { CommandRun } from "../command.ts";
 import { formatAge } from "../operator/operator-values.ts";
-import type { SourceOptions } from "./backup-options.ts";
+import type { BackupSourceOptions } from "./backup-options.ts";
 import { showProgress } from "./progress.ts";
 import type { NodeSettings } from "./restored-settings.ts";
 
@@ -18,7 +18,7 @@ export interface ReadyNode {
 }
 
 /** Options for running a node in the command's process, in the same way as `stet server`. */
-export interface NodeRequest extends NodeSettings {
+export interface RunNodeOptions extends NodeSettings {
   readonly configFile: string | undefined;
   /** Default values by key, which the configuration overrides. */
   readonly defaults: Readonly<Record<string, unknown>>;
@@ -35,9 +35,9 @@ const PROGRESS_MS = 1_000;
  * exit code.
  */
 export async function runRestoredNode(
-  run: Run<SourceOptions>,
+  run: CommandRun<BackupSourceOptions>,
   folder: string,
-  request: Omit<NodeRequest, "configFile" | "writeLog">,
+  request: Omit<RunNodeOptions, "configFile" | "writeLog">,
 ): Promise<0 | 1> {
   const { environment, terminal, options } = run;
   const show = showProgress(run);

@@ -10,7 +10,7 @@ import type { RestoredBackup } from "#core/api-types/backups";
  * - `drill`: the node runs beside a working cluster.
  * - `count`: a drill that only the command itself uses, to count the backup's contents.
  */
-export type Purpose = "replace" | "drill" | "count";
+export type RestorePurpose = "replace" | "drill" | "count";
 
 /** Overrides for a node's configuration, and a predicate for the configuration keys to ignore. */
 export interface NodeSettings {
@@ -40,7 +40,7 @@ const OF_PRODUCTION = [
 
 const FOR_VISITORS = [/^(identity-providers\.|ingress\.|log-)/];
 
-const OMITTED: Readonly<Record<Purpose, readonly RegExp[]>> = {
+const OMITTED: Readonly<Record<RestorePurpose, readonly RegExp[]>> = {
   replace: OF_ANOTHER_START,
   drill: [...OF_ANOTHER_START, ...OF_PRODUCTION],
   count: [...OF_ANOTHER_START, ...OF_PRODUCTION, ...FOR_VISITORS],
@@ -50,21 +50,26 @@ const APART = { "bind-ip": "127.0.0.1", "advertised-host": "127.0.0.1", "listen-
 const FREE_PORTS = { "bind-port": "0", "admin.bind-port": "0", "ingress.bind-port": "0" };
 
 /** Returns a predicate for the configuration keys that a node with this purpose ignores. */
-export function omitsFor(purpose: Purpose): NodeSettings["omits"] {
+export function omitsFor(purpose: RestorePurpose): NodeSettings["omits"] {
   return (key) => OMITTED[purpose].some((pattern) => pattern.test(key));
 }
 
 /** Describes the node to start and the backup to restore it from. */
-export interface Restoration {
-  readonly purpose: Purpose;
+export interface RestoredNodeOptions {
+  readonly purpose: RestorePurpose;
   readonly origin: RestoredBackup;
   readonly isPaused: boolean;
   /** Additional configuration values by key. Undefined values are skipped. */
-  readonly wishes: Readonly<Record<string, string | undefined>>;
+  readonly overrides: Readonly<Record<string, string | undefined>>;
 }
 
-export function settingsOf({ purpose, origin, isPaused, wishes }: Restoration): NodeSettings {
-  const given = Object.entries(wishes).filter(([, value]) => value !== undefined);
+export function restoredNodeSettings({
+  purpose,
+  origin,
+  isPaused,
+  overrides,
+}: RestoredNodeOptions): NodeSettings {
+  const given = Object.entries(overrides).filter(([, value]) => value !== undefined);
   return {
     omits: omitsFor(purpose),
     flags: {

@@ -5,14 +5,14 @@ import process from "node:process";
 import type { Command } from "commander";
 import { formatSize } from "#base/format-size";
 import type { RestoredBackup, RestoredContents } from "#core/api-types/backups";
-import { type Run, runs } from "../command.ts";
+import { type CommandRun, withAction } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
-import { type ChoiceOptions, choosingCommand } from "./backup-options.ts";
+import { type RestorePointOptions, restorePointCommand } from "./backup-options.ts";
 import { describeContents, describeOrigin } from "./describe-backups.ts";
-import { readPresent } from "./moments.ts";
+import { readLocalTime } from "./moments.ts";
 import { showProgress } from "./progress.ts";
 import { runRestoredNode } from "./restored-node.ts";
-import { settingsOf } from "./restored-settings.ts";
+import { restoredNodeSettings } from "./restored-settings.ts";
 
 const REMARKS = `
 Reads everything that a restore would read, and compares the checksums; it writes nothing there.
@@ -21,10 +21,10 @@ The node of --start runs nothing, listens on free ports of 127.0.0.1, and keeps 
 TMPDIR until the command ends. Exit code 1 if the backup cannot be restored.`;
 
 export function verifyCommand(): Command {
-  const command = choosingCommand("verify", "read a backup completely, and check it")
+  const command = restorePointCommand("verify", "read a backup completely, and check it")
     .option("--start", "also restore it into a temporary node, and count what it holds")
     .addHelpText("after", REMARKS);
-  return runs<ChoiceOptions & { readonly start?: true }>(command, async (run) => {
+  return withAction<RestorePointOptions & { readonly start?: true }>(command, async (run) => {
     const { tryMasterKey, verifyRestorePoint, withRestorePoint } = await import(
       "./backup-source.ts"
     );
@@ -32,7 +32,7 @@ export function verifyCommand(): Command {
     const { origin, read, untriedMasterKey } = await withRestorePoint(
       run,
       async (chosen, point) => {
-        run.show(`Verifying ${describeOrigin(chosen, readPresent())}`);
+        run.show(`Verifying ${describeOrigin(chosen, readLocalTime())}`);
         const untriedMasterKey = await tryMasterKey(run, point);
         const reading = verifyRestorePoint(point, ({ bytes, totalBytes }) =>
           show(`Reading: ${formatSize(bytes)} of ${formatSize(totalBytes)}`),
@@ -55,7 +55,7 @@ export function verifyCommand(): Command {
 }
 
 async function startAndCount(
-  run: Run<ChoiceOptions>,
+  run: CommandRun<RestorePointOptions>,
   origin: RestoredBackup,
 ): Promise<RestoredContents> {
   const { promise: stopped, resolve: stop } = Promise.withResolvers<void>();
@@ -68,10 +68,10 @@ async function startAndCount(
   const folder = mkdtempSync(join(tmpdir(), "stet-verify-"));
   // Clean up on exit, which also covers a second Ctrl-C that ends the process immediately.
   process.once("exit", () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
-  const wishes = { "base-dir": folder };
+  const overrides = { "base-dir": folder };
   let counting: Promise<RestoredContents> | undefined;
   const exitCode = await runRestoredNode(run, folder, {
-    ...settingsOf({ purpose: "count", origin, isPaused: true, wishes }),
+    ...restoredNodeSettings({ purpose: "count", origin, isPaused: true, overrides }),
     defaults: { "log-filter": "error", "log-format": "compact" },
     stopped,
     onReady: (node) => {

@@ -18,7 +18,7 @@ export interface CallLogOptions {
   readonly isRestarting: () => boolean;
 }
 
-interface Told {
+interface ReportedState {
   readonly mark: string;
   readonly failures: number;
 }
@@ -26,18 +26,18 @@ interface Told {
 /** Maximum number of lines per batch of changes. Further calls are only counted. */
 const LINES_MAX = 30;
 /** Number of recent calls whose last printed state is remembered. */
-const TOLD_MAX = 10_000;
+const REPORTED_MAX = 10_000;
 /** The error code for a service that is unreachable. */
-const AWAY = "RT0010";
+const UNREACHABLE_CODE = "RT0010";
 /** The error code for a handler whose steps differ from its journal. */
-const OTHER_STEPS = "RT0016";
+const JOURNAL_MISMATCH_CODE = "RT0016";
 /** Maximum length of a handler's error message. */
 const CHARACTERS_MAX = 400;
 
 /** Subscribes to changes of invocations and prints them, until it is closed. */
 export class CallLog {
   readonly #options: CallLogOptions;
-  readonly #told = new Map<InvocationId, Told>();
+  readonly #reported = new Map<InvocationId, ReportedState>();
   /** Pairs of handler and error code whose advice was printed, so that it is printed only once. */
   readonly #advised = new Set<string>();
   readonly #reader: ReturnType<InvocationChanges["subscribe"]>;
@@ -61,7 +61,7 @@ export class CallLog {
       const looks = ids.slice(0, LINES_MAX).map(async (invocationId) => {
         const request = { invocationId, known: undefined };
         const progress = await partitions.progress(request).catch(() => undefined);
-        if (progress !== undefined) this.#tell(invocationId, progress);
+        if (progress !== undefined) this.#report(invocationId, progress);
       });
       await Promise.all(looks);
       if (isPartial) print("… many calls; the console shows all");
@@ -69,19 +69,20 @@ export class CallLog {
     }
   }
 
-  #tell(id: InvocationId, progress: InvocationProgress): void {
+  #report(id: InvocationId, progress: InvocationProgress): void {
     const { state, nextStartAtMs = 0 } = progress;
-    const before = this.#told.get(id);
+    const before = this.#reported.get(id);
     const mark = `${progress.incarnation} ${progressMarkOf(progress)}`;
     if (before?.mark === mark) return;
     const isFailure = state === "backing-off" && progress.failure !== undefined;
-    if (isFailure && progress.failureCode === AWAY && this.#options.isRestarting()) return;
+    if (isFailure && progress.failureCode === UNREACHABLE_CODE && this.#options.isRestarting())
+      return;
     const failures = (before?.failures ?? 0) + (isFailure ? 1 : 0);
-    this.#told.delete(id);
-    this.#told.set(id, { mark, failures });
-    for (const oldest of this.#told.keys()) {
-      if (this.#told.size <= TOLD_MAX) break;
-      this.#told.delete(oldest);
+    this.#reported.delete(id);
+    this.#reported.set(id, { mark, failures });
+    for (const oldest of this.#reported.keys()) {
+      if (this.#reported.size <= REPORTED_MAX) break;
+      this.#reported.delete(oldest);
     }
     const nowMs = this.#options.nowMs();
     const inMs = Math.max(0, nextStartAtMs - nowMs);
@@ -92,8 +93,8 @@ export class CallLog {
     });
     if (text === undefined) return;
     const { scope } = progress.target;
-    const place = scope === undefined ? "" : ` in the scope ${scope}`;
-    this.#options.print(`${formatTarget(progress.target)}${place}  ${text}`);
+    const scopeText = scope === undefined ? "" : ` in the scope ${scope}`;
+    this.#options.print(`${formatTarget(progress.target)}${scopeText}  ${text}`);
     this.#advise(id, progress);
   }
 
@@ -102,12 +103,12 @@ export class CallLog {
     { target: { service, handler }, failureCode }: InvocationProgress,
   ): void {
     // An unreachable service gets a separate warning, and needs no advice here.
-    const advice = failureCode === AWAY ? undefined : adviceForAttempt(failureCode);
+    const advice = failureCode === UNREACHABLE_CODE ? undefined : adviceForAttempt(failureCode);
     const subject = `${service}/${handler} ${failureCode}`;
     if (advice === undefined || this.#advised.has(subject)) return;
     this.#advised.add(subject);
     this.#options.print(`  What to do (${failureCode}): ${advice}`);
-    if (failureCode !== OTHER_STEPS) return;
+    if (failureCode !== JOURNAL_MISMATCH_CODE) return;
     this.#options.print(
       `  stet invocations kill --yes ${id} && stet invocations restart-as-new --yes ${id}`,
     );

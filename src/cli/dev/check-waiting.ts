@@ -17,7 +17,7 @@ interface Check {
  */
 const SAMPLE = 200;
 /** Timeout for the check, which delays the retries of failing calls. */
-const PATIENCE_MS = 10_000;
+const CHECK_TIMEOUT_MS = 10_000;
 
 /** Returns warning lines. There are none if all calls can continue, or if the check fails. */
 export async function checkWaitingCalls(check: Check): Promise<readonly string[]> {
@@ -29,7 +29,7 @@ export async function checkWaitingCalls(check: Check): Promise<readonly string[]
       method: "POST",
       headers: { "content-type": "application/json" },
       body: JSON.stringify({ uri, use_http_11: usesHttp1, unfinished: true, sample: SAMPLE }),
-      signal: AbortSignal.any([signal, AbortSignal.timeout(PATIENCE_MS)]),
+      signal: AbortSignal.any([signal, AbortSignal.timeout(CHECK_TIMEOUT_MS)]),
     });
     return response.ok ? describe((await response.json()) as ReplayReport) : [];
   } catch {

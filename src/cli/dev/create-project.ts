@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { basename, delimiter, dirname, join, relative, resolve } from "node:path";
-import type { Language, Template } from "./templates.ts";
+import type { Language, ProjectTemplate } from "./templates.ts";
 import { TEMPLATES } from "./templates.ts";
 
 export interface NewProject {
@@ -21,7 +21,7 @@ const NO_CONTENT = new Set([".git", ".DS_Store"]);
 export function createProject(options: NewProject): 0 | 1 {
   const { folder, language, installs, environment, write } = options;
   const path = resolve(folder);
-  const template: Template = withPackageManager(TEMPLATES[language], environment);
+  const template: ProjectTemplate = withPackageManager(TEMPLATES[language], environment);
   mkdirSync(path, { recursive: true });
   if (readdirSync(path).some((name) => !NO_CONTENT.has(name))) {
     write(`There is something in ${path} already: name a new folder\n`);
@@ -39,9 +39,11 @@ export function createProject(options: NewProject): 0 | 1 {
   write(`Created a first service in ${join(folder, template.main)}\n`);
   const missing = installs ? install(template, path, options) : template.install;
   const steps = [...missing.map((words) => words.join(" ")), `${callStet(path, environment)} dev`];
-  const place = relative(process.cwd(), path);
+  const relativePath = relative(process.cwd(), path);
   const lines =
-    place === "" ? steps : [`cd ${/^[\w./-]+$/.test(place) ? place : `'${place}'`}`, ...steps];
+    relativePath === ""
+      ? steps
+      : [`cd ${/^[\w./-]+$/.test(relativePath) ? relativePath : `'${relativePath}'`}`, ...steps];
   write(`\nGo on with:\n\n${lines.map((line) => `  ${line}\n`).join("")}\n`);
   return installs && missing.length > 0 ? 1 : 0;
 }
@@ -50,7 +52,10 @@ export function createProject(options: NewProject): 0 | 1 {
  * Selects the package manager: the one that runs this command, as in `pnpm stet new`, or else the
  * first that is installed.
  */
-function withPackageManager(template: Template, environment: NewProject["environment"]): Template {
+function withPackageManager(
+  template: ProjectTemplate,
+  environment: NewProject["environment"],
+): ProjectTemplate {
   const { npm_config_user_agent: agent = "", PATH = "" } = environment;
   const isThere = (name: string): boolean =>
     PATH.split(delimiter).some((folder) => existsSync(join(folder, name)));
@@ -75,12 +80,12 @@ function callStet(folder: string, environment: NewProject["environment"]): strin
 }
 
 /** Runs the install commands, and returns those that failed or did not run. */
-function install({ install }: Template, folder: string, { environment, write }: NewProject) {
+function install({ install }: ProjectTemplate, folder: string, { environment, write }: NewProject) {
   for (const [index, words] of install.entries()) {
     const [program = "", ...parameters] = words;
     write(`Running ${words.join(" ")}\n`);
-    const place = { cwd: folder, env: environment, stdio: "inherit" } as const;
-    const { error, status } = spawnSync(program, parameters, place);
+    const spawnOptions = { cwd: folder, env: environment, stdio: "inherit" } as const;
+    const { error, status } = spawnSync(program, parameters, spawnOptions);
     if (status === 0) continue;
     const isMissing = (error as NodeJS.ErrnoException | undefined)?.code === "ENOENT";
     const reason = isMissing ? `there is no ${program} on this machine` : error?.message;

@@ -20,13 +20,13 @@ export function describeLogLine(text: string): string {
   } catch {
     return text.trimEnd();
   }
-  const { message, error, ...facts } = line.fields;
+  const { message, error, ...fields } = line.fields;
   if (message === REFUSED) {
-    const target = String(facts["target"]).replace(/^(?=\/$)|^\//, "");
-    if (facts["code"] === CLIENT_LEFT) return `${target}  its client left before the answer`;
-    return `${target}  refused: ${facts["reason"]}`;
+    const target = String(fields["target"]).replace(/^(?=\/$)|^\//, "");
+    if (fields["code"] === CLIENT_LEFT) return `${target}  its client left before the answer`;
+    return `${target}  refused: ${fields["reason"]}`;
   }
-  const [, taken] = TAKEN.exec(printFact(error)) ?? [];
+  const [, taken] = TAKEN.exec(printField(error)) ?? [];
   if (taken !== undefined) {
     return (
       `${taken}. If that is stet dev for another service, start this one with PORT=9081 and ` +
@@ -34,12 +34,12 @@ export function describeLogLine(text: string): string {
       "stet dev --use-random-ports"
     );
   }
-  const reason = error === undefined ? "" : `: ${printFact(error)}`;
-  const told = Object.entries(facts).map(([name, value]) => `${name} ${printFact(value)}`);
-  return `${message}${told.length === 0 ? "" : ` (${told.join(", ")})`}${reason}`;
+  const reason = error === undefined ? "" : `: ${printField(error)}`;
+  const details = Object.entries(fields).map(([name, value]) => `${name} ${printField(value)}`);
+  return `${message}${details.length === 0 ? "" : ` (${details.join(", ")})`}${reason}`;
 }
 
-function printFact(value: unknown): string {
+function printField(value: unknown): string {
   if (typeof value !== "object" || value === null) return String(value);
   return "message" in value ? String(value.message) : JSON.stringify(value);
 }

@@ -9,11 +9,11 @@ import { CallLog } from "./call-log.ts";
 import { describeLogLine } from "./describe-log-line.ts";
 import { exampleCall } from "./example-call.ts";
 import { findCommand, givenCommand, type ServiceCommand, usualCommand } from "./find-command.ts";
-import { endLeftover } from "./leftover.ts";
+import { killLeftoverService } from "./leftover.ts";
 import { findFault, RegisteredService } from "./registered-service.ts";
-import { chooseNode } from "./service-node.ts";
+import { chooseNodeJs } from "./service-node.ts";
 import { ServiceProcess } from "./service-process.ts";
-import { QUIET_MS, watchSources } from "./source-watch.ts";
+import { DEBOUNCE_MS, watchSources } from "./source-watch.ts";
 
 /** The arguments and the environment of `stet dev`. */
 export interface DevOptions {
@@ -21,18 +21,20 @@ export interface DevOptions {
   readonly command: readonly string[];
   readonly restarts: boolean;
   /** Set for a temporary node. Scripts use such nodes, and start their services themselves. */
-  readonly lone: { readonly usesUnixSockets: boolean; readonly isRetained: boolean } | undefined;
+  readonly temporaryNode:
+    | { readonly usesUnixSockets: boolean; readonly isRetained: boolean }
+    | undefined;
   readonly folder: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly isTerminal: boolean;
   readonly write: (text: string) => void;
   readonly now: () => Date;
   /** Runs a node until it is stopped, and resolves with its exit code. */
-  readonly serve: (companion: DevCompanion) => Promise<number>;
+  readonly serve: (companion: DevNodeHooks) => Promise<number>;
 }
 
 /** The defaults and callbacks that `stet dev` passes to its node. */
-export interface DevCompanion {
+export interface DevNodeHooks {
   /** Default settings, which the user's configuration overrides. */
   readonly defaults: Readonly<Record<string, unknown>>;
   /** Receives the node's log lines. */
@@ -64,8 +66,8 @@ const DEFAULTS = {
  */
 const OLD_NODE = /Promise\.withResolvers is not a function/;
 /** Maximum number of checks whether a killed process has freed its port. */
-const LOOKS_MAX = 20;
-const LOOK_MS = 50;
+const POLLS_MAX = 20;
+const POLL_MS = 50;
 /**
  * A file that changes during this many consecutive starts is assumed to be written by the service
  * itself.
@@ -75,20 +77,20 @@ const EARLY_MAX = 3;
  * A service that has not responded within this time is restarted, even if it changed the file
  * itself.
  */
-const MUTE_MS = 30_000;
+const UNRESPONSIVE_MS = 30_000;
 /** Time after which `stet dev` warns that it has found no service. */
-const PATIENCE_MS = 5_000;
+const SERVICE_TIMEOUT_MS = 5_000;
 
 /** Runs `stet dev`. Resolves with the exit code once the node and the service have stopped. */
 export async function develop(options: DevOptions): Promise<number> {
-  return await new Workbench(options).run();
+  return await new DevSession(options).run();
 }
 
 /**
  * One run of `stet dev`. It starts the user's service and a node, keeps the service registered,
  * restarts it when its sources change, and prints the outcome of calls.
  */
-class Workbench {
+class DevSession {
   readonly #options: DevOptions;
   readonly #ports: readonly number[];
   readonly #stopping = new AbortController();
@@ -116,13 +118,13 @@ class Workbench {
   }
 
   async run(): Promise<number> {
-    const { command, folder, serve, lone } = this.#options;
-    const hadLeftover = endLeftover(this.#noteFile);
+    const { command, folder, serve, temporaryNode } = this.#options;
+    const hadLeftover = killLeftoverService(this.#noteFile);
     if (hadLeftover) this.#print("Ended the service that the last start had left");
     // Check only the first port. The user starts the services on the other ports.
     let isTaken = await isListening(this.#port);
-    for (let looks = 1; hadLeftover && isTaken && looks < LOOKS_MAX; looks++) {
-      await sleep(LOOK_MS);
+    for (let looks = 1; hadLeftover && isTaken && looks < POLLS_MAX; looks++) {
+      await sleep(POLL_MS);
       isTaken = await isListening(this.#port);
     }
     if (command.length > 0 && isTaken) {
@@ -132,7 +134,7 @@ class Workbench {
       );
       return 1;
     }
-    const found = !isTaken && lone === undefined ? findCommand(folder) : undefined;
+    const found = !isTaken && temporaryNode === undefined ? findCommand(folder) : undefined;
     const chosen = command.length > 0 ? givenCommand(command) : found;
     if (chosen !== undefined && !(await this.#start(chosen))) {
       this.#stopping.abort();
@@ -143,7 +145,7 @@ class Workbench {
       return await serve({
         defaults: DEFAULTS,
         writeLog: (line) => this.#warn(describeLogLine(line)),
-        onReady: (node) => this.#attend(node),
+        onReady: (node) => this.#onNodeReady(node),
       });
     } finally {
       this.#end();
@@ -164,7 +166,7 @@ class Workbench {
   async #start(command: ServiceCommand): Promise<boolean> {
     const { folder, environment, isTerminal } = this.#options;
     const line = command.words.join(" ");
-    const node = chooseNode(command.words[0] ?? "", environment, process.execPath);
+    const node = chooseNodeJs(command.words[0] ?? "", environment, process.execPath);
     const service = new ServiceProcess({
       words: command.words,
       folder,
@@ -223,7 +225,11 @@ class Workbench {
       const starts = mayBeOwn ? (early.get(file) ?? 0) + 1 : 0;
       early.set(file, starts);
       if (starts === EARLY_MAX) this.#warn(`${file} changes with each start: that starts no other`);
-      if (starts >= EARLY_MAX && !(await this.#isMute(service, startedAtMs + MUTE_MS))) return;
+      if (
+        starts >= EARLY_MAX &&
+        !(await this.#isUnresponsive(service, startedAtMs + UNRESPONSIVE_MS))
+      )
+        return;
       this.#print(`${file} has changed: starting ${line} again`);
       this.#isRestarting = true;
       await service.stop();
@@ -235,7 +241,7 @@ class Workbench {
     const end = watchSources(
       folder,
       (file) => {
-        const changedAtMs = performance.now() - QUIET_MS;
+        const changedAtMs = performance.now() - DEBOUNCE_MS;
         restarting = restarting.then(() => restart(file, changedAtMs));
       },
       (reason) => this.#warn(`Changes of sources go unnoticed: ${reason}`),
@@ -247,21 +253,21 @@ class Workbench {
    * Waits until `untilMs`, and resolves with true if the service is still running but has not
    * responded.
    */
-  async #isMute(service: ServiceProcess, untilMs: number): Promise<boolean> {
+  async #isUnresponsive(service: ServiceProcess, untilMs: number): Promise<boolean> {
     const isStarting = (): boolean =>
       service.isRunning && !this.#own?.isThere && !this.#stopping.signal.aborted;
-    while (isStarting() && performance.now() < untilMs) await sleep(LOOK_MS);
+    while (isStarting() && performance.now() < untilMs) await sleep(POLL_MS);
     return isStarting();
   }
 
   // --- the node ----------------------------------------------------------------------------------
 
-  #attend({ addresses, partitions }: DevNode): void {
+  #onNodeReady({ addresses, partitions }: DevNode): void {
     const ingress = forPeople(addresses.ingress);
     const { signal } = this.#stopping;
     this.#ignoreState();
-    const { lone } = this.#options;
-    const fate = lone?.isRetained === false ? "deleted then" : "there again next time";
+    const { temporaryNode } = this.#options;
+    const fate = temporaryNode?.isRetained === false ? "deleted then" : "there again next time";
     this.#options.write(
       `\n  calls    ${ingress}\n  console  ${forPeople(addresses.admin)}/ui/\n\n` +
         `Ctrl-C ends everything; what was recorded is ${fate}.\n\n`,
@@ -272,7 +278,7 @@ class Workbench {
     this.#calls = new CallLog({ partitions, print, nowMs, isRestarting });
     // With Unix sockets only, services are not registered automatically. The user does that over
     // the sockets.
-    if (lone?.usesUnixSockets === true) return;
+    if (temporaryNode?.usesUnixSockets === true) return;
     for (const port of this.#ports) {
       const service = new RegisteredService({
         uri: `http://localhost:${port}`,
@@ -290,30 +296,30 @@ class Workbench {
         },
       });
       if (port === this.#port) this.#own = service;
-      void this.#missService(service, port);
+      void this.#warnIfMissing(service, port);
     }
   }
 
-  async #missService(service: RegisteredService, port: number): Promise<void> {
+  async #warnIfMissing(service: RegisteredService, port: number): Promise<void> {
     const { signal } = this.#stopping;
-    const place = `http://localhost:${port}`;
+    const url = `http://localhost:${port}`;
     const fault = await findFault(service, () =>
-      sleep(PATIENCE_MS / 2, undefined, { signal }),
+      sleep(SERVICE_TIMEOUT_MS / 2, undefined, { signal }),
     ).catch(() => undefined);
     if (fault === undefined) return;
     if (fault === "stranger") {
       this.#warn(
-        `What listens at ${place} is no service of an SDK: say --port if yours is elsewhere`,
+        `What listens at ${url} is no service of an SDK: say --port if yours is elsewhere`,
       );
     } else if (this.#process === undefined) {
       const usual = usualCommand(this.#options.folder, port);
       this.#warn(
-        `No service found at ${place}. Start yours, and it is registered. If it listens on ` +
+        `No service found at ${url}. Start yours, and it is registered. If it listens on ` +
           "another port: stet dev --port 9081; to start it together with the node: " +
           `stet dev -- ${usual}`,
       );
     } else {
-      this.#warn(`Your service does not listen at ${place} yet; say --port if it is elsewhere`);
+      this.#warn(`Your service does not listen at ${url} yet; say --port if it is elsewhere`);
     }
   }
 

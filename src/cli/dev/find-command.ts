@@ -80,9 +80,9 @@ function findProgram(folder: string, port: number): string | undefined {
 }
 
 function listFiles(folder: string, part: string): readonly string[] {
-  const place = join(folder, part);
-  if (!existsSync(place)) return [];
-  return readdirSync(place, { withFileTypes: true })
+  const directory = join(folder, part);
+  if (!existsSync(directory)) return [];
+  return readdirSync(directory, { withFileTypes: true })
     .filter((entry) => entry.isFile() && /\.(ts|js|mjs|py)$/.test(entry.name))
     .map(({ name }) => join(part, name))
     .sort();

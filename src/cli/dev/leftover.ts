@@ -14,7 +14,7 @@ interface Note {
  * Records the process group of a service that this process has started, so that the next start can
  * clean it up.
  */
-export function noteService(file: string, groupId: number): void {
+export function recordServiceProcess(file: string, groupId: number): void {
   const identity = identityOf(groupId);
   if (identity === undefined) return;
   const owner = { id: process.pid, identity: identityOf(process.pid) };
@@ -26,11 +26,11 @@ export function noteService(file: string, groupId: number): void {
   }
 }
 
-export function forgetService(file: string): void {
+export function forgetServiceProcess(file: string): void {
   try {
     rmSync(file, { force: true });
   } catch {
-    // A stale file is harmless, since `endLeftover` verifies its content.
+    // A stale file is harmless, since `killLeftoverService` verifies its content.
   }
 }
 
@@ -38,11 +38,11 @@ export function forgetService(file: string): void {
  * Kills the recorded service if it is still running and its owner is not. Returns whether it killed
  * the service.
  */
-export function endLeftover(file: string): boolean {
+export function killLeftoverService(file: string): boolean {
   try {
     const { groupId, identity, owner } = JSON.parse(readFileSync(file, "utf8")) as Note;
     if (owner?.identity !== undefined && identityOf(owner.id) === owner.identity) return false;
-    forgetService(file);
+    forgetServiceProcess(file);
     // The system may have reused the process ID.
     if (!(groupId > 1) || identityOf(groupId) !== identity) return false;
     return process.kill(-groupId, "SIGKILL");

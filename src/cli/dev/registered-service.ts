@@ -43,7 +43,7 @@ interface Candidate {
  * a moment later.
  */
 const HTTP2_FIRST_MS = 500;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 const AGAIN_MS = 1_000;
 
 /**
@@ -70,7 +70,7 @@ export class RegisteredService {
 
   constructor(options: RegisteredServiceOptions) {
     this.#options = options;
-    this.#candidates = this.#lookForBoth();
+    this.#candidates = this.#probeBothVersions();
     options.signal.addEventListener("abort", () => this.close(), { once: true });
   }
 
@@ -96,7 +96,7 @@ export class RegisteredService {
     for (const { handlers } of this.#candidates) handlers.close();
   }
 
-  #lookForBoth(): readonly Candidate[] {
+  #probeBothVersions(): readonly Candidate[] {
     return [false, true].map((usesHttp1) => {
       const endpoint = this.#options.uri;
       const handlers = new LocalHandlers({ endpoint, usesHttp1, onChange: () => undefined });
@@ -125,7 +125,7 @@ export class RegisteredService {
         warn(`The service at ${uri} is away: calls wait for it`);
         // The service may return with a different server, which uses the other HTTP version.
         this.close();
-        this.#candidates = this.#lookForBoth();
+        this.#candidates = this.#probeBothVersions();
       }
       if (this.isThere && !this.#wasThere) onThere();
       this.#wasThere = this.isThere;
@@ -156,7 +156,7 @@ export class RegisteredService {
     const giveUpAtMs = performance.now() + HTTP2_FIRST_MS;
     const [http2] = this.#candidates as [Candidate];
     while (this.isThere && !isServing(http2) && performance.now() < giveUpAtMs) {
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
     }
     const chosen = this.#candidates.find(isServing);
     if (chosen === undefined) return undefined;

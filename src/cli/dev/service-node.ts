@@ -8,7 +8,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
 const NODE_MIN = [22, 18] as const;
 
 /** The environment for a service, with a notice if it does not use the machine's Node.js. */
-export interface ServiceNode {
+export interface NodeJsChoice {
   readonly environment: Environment;
   readonly notice: string | undefined;
 }
@@ -20,7 +20,7 @@ const RUN_WITH_NODE = /^(node|npm|npx|pnpm|yarn|tsx|ts-node|nodemon)$/;
  * @param program the program that starts the service
  * @param own path of the Node.js that runs this process
  */
-export function chooseNode(program: string, environment: Environment, own: string): ServiceNode {
+export function chooseNodeJs(program: string, environment: Environment, own: string): NodeJsChoice {
   if (!RUN_WITH_NODE.test(program)) return { environment, notice: undefined };
   const found = findVersion(environment);
   const [major = 0, minor = 0] = (found ?? "").slice(1).split(".").map(Number);

@@ -1,7 +1,7 @@
 /** Runs the user's service as a child process, including all processes that its command starts. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { forgetService, noteService } from "./leftover.ts";
+import { forgetServiceProcess, recordServiceProcess } from "./leftover.ts";
 import { splitLines } from "./split-lines.ts";
 
 export interface ServiceProcessOptions {
@@ -18,8 +18,8 @@ export interface ServiceProcessOptions {
 /**
  * Grace period between SIGTERM and SIGKILL. Interrupted calls continue later from their journals.
  */
-const PATIENCE_MS = 1_000;
-const LOOK_MS = 20;
+const GRACE_PERIOD_MS = 1_000;
+const POLL_MS = 20;
 
 /**
  * Runs the service in its own process group. Ctrl-C in the terminal then reaches only the node,
@@ -64,7 +64,7 @@ export class ServiceProcess {
     });
     this.#child = child;
     this.#endedAtMs = Infinity;
-    if (child.pid !== undefined) noteService(noteFile, child.pid);
+    if (child.pid !== undefined) recordServiceProcess(noteFile, child.pid);
     child.once("exit", (code, signal) => {
       // `stop` ends any background processes that the command has left.
       if (this.#child !== child || this.#isStopping) return;
@@ -78,11 +78,11 @@ export class ServiceProcess {
     const child = this.#child;
     if (child === undefined) return;
     this.#isStopping = true;
-    const giveUpAtMs = performance.now() + PATIENCE_MS;
+    const giveUpAtMs = performance.now() + GRACE_PERIOD_MS;
     signalGroup(child, "SIGTERM");
-    while (signalGroup(child, 0) && performance.now() < giveUpAtMs) await sleep(LOOK_MS);
+    while (signalGroup(child, 0) && performance.now() < giveUpAtMs) await sleep(POLL_MS);
     signalGroup(child, "SIGKILL");
-    forgetService(this.#options.noteFile);
+    forgetServiceProcess(this.#options.noteFile);
     this.#child = undefined;
     this.#isStopping = false;
   }
@@ -91,7 +91,7 @@ export class ServiceProcess {
   kill(): void {
     if (this.#child === undefined) return;
     signalGroup(this.#child, "SIGKILL");
-    forgetService(this.#options.noteFile);
+    forgetServiceProcess(this.#options.noteFile);
   }
 }
 

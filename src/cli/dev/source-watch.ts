@@ -10,7 +10,7 @@ const PASSED_OVER =
 const SOURCE = /\.([cm]?[jt]sx?|py|go|rs|java|kts?|scala|rb|cs|fs|swift|proto)$/;
 const PROJECT = /(^|\/)(package\.json|go\.mod|Cargo\.toml)$/;
 /** Debounce time after the last write, since editors and formatters write a file several times. */
-export const QUIET_MS = 150;
+export const DEBOUNCE_MS = 150;
 const WATCHES_TREES = operatingSystem.watchesTrees;
 
 /**
@@ -41,7 +41,7 @@ export function watchSources(
     if (PASSED_OVER.test(file) || !(SOURCE.test(file) || PROJECT.test(file))) return;
     written.add(file);
     clearTimeout(timer);
-    timer = setTimeout(look, QUIET_MS);
+    timer = setTimeout(look, DEBOUNCE_MS);
   };
   const tree = new WatchedTree(folder, notice, onProblem);
   return () => {
@@ -89,16 +89,16 @@ class WatchedTree {
    */
   #add(folder: string, isLate = false): void {
     if (this.#isClosed) return;
-    const place = join(this.#root, folder);
+    const fullPath = join(this.#root, folder);
     try {
-      const watcher = watch(place, { recursive: WATCHES_TREES });
+      const watcher = watch(fullPath, { recursive: WATCHES_TREES });
       this.#watchers.set(folder, watcher);
       watcher.on("error", ({ message }) => this.#giveUp(message));
       watcher.on("change", (kind, name) => {
         if (name !== null) this.#follow(join(folder, String(name)), kind === "rename");
       });
       if (WATCHES_TREES) return;
-      for (const entry of readdirSync(place, { withFileTypes: true })) {
+      for (const entry of readdirSync(fullPath, { withFileTypes: true })) {
         const path = join(folder, entry.name);
         if (PASSED_OVER.test(path)) continue;
         if (entry.isDirectory()) this.#add(path, isLate);
@@ -116,11 +116,12 @@ class WatchedTree {
     if (PASSED_OVER.test(path)) return;
     this.#onChange(path);
     if (WATCHES_TREES || !isOther) return;
-    const place = join(this.#root, path);
+    const fullPath = join(this.#root, path);
     for (const folder of [...this.#watchers.keys()]) {
       if (folder === path || folder.startsWith(`${path}/`)) this.#remove(folder);
     }
-    if (lstatSync(place, { throwIfNoEntry: false })?.isDirectory() === true) this.#add(path, true);
+    if (lstatSync(fullPath, { throwIfNoEntry: false })?.isDirectory() === true)
+      this.#add(path, true);
   }
 
   #remove(folder: string): void {

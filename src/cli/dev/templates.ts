@@ -1,7 +1,7 @@
 /** Project templates for `stet new`, by language. `stet dev` runs each of them without changes. */
 
 /** The project template for one language. */
-export interface Template {
+export interface ProjectTemplate {
   /** File contents by path in the new folder. `{{name}}` is replaced with the folder's name. */
   readonly files: Readonly<Record<string, string>>;
   /** Commands that install the dependencies, in order. */
@@ -185,6 +185,6 @@ export const TEMPLATES = {
       "app.py": PYTHON,
     },
   },
-} as const satisfies Readonly<Record<string, Template>>;
+} as const satisfies Readonly<Record<string, ProjectTemplate>>;
 
 export type Language = keyof typeof TEMPLATES;

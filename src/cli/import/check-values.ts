@@ -2,15 +2,15 @@
  * Checks that the import can parse all rows of a running Restate. It uses the same parsers as the
  * copy, and discards the results.
  */
-import { REMEDY, UnreadableValue } from "./columns.ts";
+import { UNREADABLE_VALUE_ADVICE, UnreadableValue } from "./columns.ts";
 import { entryOf, SELECT_ENTRIES } from "./journals.ts";
-import { listed, NAMED_MAX } from "./progress.ts";
+import { formatList, NAMED_MAX } from "./progress.ts";
 import { promiseOf, SELECT_PROMISES, SELECT_STATE, stateOf } from "./read-retained.ts";
 import { endOf, invocationOf, SELECT_STATUS, type StatusRow } from "./status-row.ts";
-import type { Move } from "./stop-source.ts";
+import type { ImportContext } from "./stop-source.ts";
 
 /** Returns one obstacle that lists the unreadable values, or an empty list. */
-export async function checkValues({ source, file }: Move): Promise<readonly string[]> {
+export async function checkValues({ source, file }: ImportContext): Promise<readonly string[]> {
   const problems: string[] = [];
   let count = 0;
   const check = <Row>(query: string, read: (row: Row) => unknown) =>
@@ -31,5 +31,5 @@ export async function checkValues({ source, file }: Move): Promise<readonly stri
   await check(SELECT_ENTRIES, entryOf);
   await check(SELECT_STATE, stateOf);
   await check(SELECT_PROMISES, promiseOf);
-  return count === 0 ? [] : [`${listed(problems, count)}. ${REMEDY}`];
+  return count === 0 ? [] : [`${formatList(problems, count)}. ${UNREADABLE_VALUE_ADVICE}`];
 }

@@ -6,7 +6,7 @@ import { OperatorError } from "../operator/operator-error.ts";
 const SHOWN_CHARACTERS_MAX = 60;
 const TIME = /^(\+\d+|\d{4})-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z?$/;
 
-export const REMEDY =
+export const UNREADABLE_VALUE_ADVICE =
   "Check that no proxy changes Restate's answers. If Restate itself answers so, cancel or purge " +
   "the invocation, or clear the value, and repeat the command";
 
@@ -15,7 +15,9 @@ export class UnreadableValue extends OperatorError {
   constructor(subject: string, column: string, value?: unknown) {
     const shown = JSON.stringify(value)?.slice(0, SHOWN_CHARACTERS_MAX);
     const problem = value == null ? `no ${column}` : `an unreadable ${column} (${shown})`;
-    super("IMPORT_REFUSED", `Restate shows ${problem} for ${subject}`, { advice: REMEDY });
+    super("IMPORT_REFUSED", `Restate shows ${problem} for ${subject}`, {
+      advice: UNREADABLE_VALUE_ADVICE,
+    });
   }
 }
 
@@ -23,7 +25,7 @@ export class UnreadableValue extends OperatorError {
  * Typed access to the columns of one row. Each method throws `UnreadableValue` if its column is
  * missing or malformed.
  */
-export class Columns<Row extends object> {
+export class ColumnReader<Row extends object> {
   readonly #subject: string;
   readonly #row: Row;
 

@@ -4,24 +4,24 @@
  * up as a difference.
  */
 import { hash } from "node:crypto";
-import { isOneOf, literal } from "../admin/sql-text.ts";
+import { sqlLiteral, sqlOneOf } from "../admin/sql-text.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import {
-  type Context,
-  ENTRIES,
-  INVOCATIONS,
+  COMPARED_PARTS,
+  type ComparedPart,
+  type ComparedRow,
+  type ComparedTable,
+  type ComparisonContext,
+  INVOCATION_TABLE,
+  JOURNAL_TABLE,
   JOURNALS_LEFT_BEHIND,
-  PARTS,
-  type Part,
-  PROMISES,
-  type Row,
-  RULES,
-  STATE,
-  type Table,
+  PROMISE_TABLE,
+  RULE_TABLE,
+  STATE_TABLE,
 } from "./compared-tables.ts";
-import { counted, Progress } from "./progress.ts";
-import type { Move } from "./stop-source.ts";
-import { Tables } from "./tables.ts";
+import { formatCount, StepProgress } from "./progress.ts";
+import type { ImportContext } from "./stop-source.ts";
+import { SqlClient } from "./tables.ts";
 
 /** Limits for one query, which keep it within the cluster's timeout and the command's memory. */
 const QUERY = { rowsMax: 150_000, bytesMax: 32 * 1024 * 1024 };
@@ -45,23 +45,25 @@ class Tally {
   }
 }
 
-type Comparison = Readonly<Record<Part, Record<"restate" | "stet", Tally["result"]>>>;
+type Comparison = Readonly<Record<ComparedPart, Record<"restate" | "stet", Tally["result"]>>>;
 
-type Server = Pick<Tables, "rows" | "stream">;
+type Server = Pick<SqlClient, "rows" | "stream">;
 
 /**
  * Compares the rows of Restate and the cluster, and keeps a count and a digest for each part of the
  * data.
  */
-export class Comparer {
+export class TableComparer {
   readonly #restate: Server;
   readonly #stet: Server;
-  readonly #context: Context;
-  readonly #columns = new Map<Table, readonly string[]>();
-  readonly #tallies = new Map(PARTS.map((part) => [part, [new Tally(), new Tally()] as const]));
+  readonly #context: ComparisonContext;
+  readonly #columns = new Map<ComparedTable, readonly string[]>();
+  readonly #tallies = new Map(
+    COMPARED_PARTS.map((part) => [part, [new Tally(), new Tally()] as const]),
+  );
   count = 0;
 
-  constructor(restate: Server, stet: Server, context: Context) {
+  constructor(restate: Server, stet: Server, context: ComparisonContext) {
     this.#restate = restate;
     this.#stet = stet;
     this.#context = context;
@@ -79,28 +81,30 @@ export class Comparer {
    * rows, since Restate's retention keeps removing rows.
    * @throws OperatorError `IMPORT_SOURCE_CHANGED` at the first row that differs
    */
-  async compare(table: Table, condition: string): Promise<void> {
+  async compare(table: ComparedTable, condition: string): Promise<void> {
     const columns = await this.#columnsOf(table);
     const list = columns.map((name) => `"${name}"`);
     if (table.path !== undefined) list.push(`${table.path} AS path`);
     const query = `SELECT ${list.join(", ")} FROM ${table.name} WHERE ${condition}`;
-    const keyOf = (row: Row) => JSON.stringify([...table.key, "path"].map((name) => row[name]));
-    const stored = new Map<string, Row>();
-    const keep = (page: Row[]) => {
+    const keyOf = (row: ComparedRow) =>
+      JSON.stringify([...table.key, "path"].map((name) => row[name]));
+    const stored = new Map<string, ComparedRow>();
+    const keep = (page: ComparedRow[]) => {
       for (const row of page.map((each) => normalize(each, table))) stored.set(keyOf(row), row);
     };
     await this.#stet.stream(query, keep, { isRepeatable: true });
     const exact = columns.filter((name) => table.differences[name] === undefined);
-    await this.#restate.stream<Row>(query, (page) => {
+    await this.#restate.stream<ComparedRow>(query, (page) => {
       for (const row of page.map((each) => normalize(each, table))) {
         const copy = stored.get(keyOf(row));
         if (table.comesLater?.(row, copy)) continue;
-        if (copy === undefined) throw differs(`${table.nameOf(row)} is missing in the cluster`);
+        if (copy === undefined)
+          throw mismatchError(`${table.nameOf(row)} is missing in the cluster`);
         const column = columns.find((name) => {
           const isSame = JSON.stringify(row[name]) === JSON.stringify(copy[name]);
           return !isSame && !table.differences[name]?.(row, copy, this.#context);
         });
-        if (column !== undefined) throw differs(describeDifference(table, column, row, copy));
+        if (column !== undefined) throw mismatchError(describeDifference(table, column, row, copy));
         const [restate, stet] = this.#tallies.get(table.partOf(copy, row)) as [Tally, Tally];
         restate.add(exact.map((name) => row[name]));
         stet.add(exact.map((name) => copy[name]));
@@ -110,7 +114,7 @@ export class Comparer {
   }
 
   /** Returns the columns of a table that both servers have, without the unselected columns. */
-  async #columnsOf(table: Table): Promise<readonly string[]> {
+  async #columnsOf(table: ComparedTable): Promise<readonly string[]> {
     const known = this.#columns.get(table);
     if (known !== undefined) return known;
     const describe = async (server: Server) => {
@@ -119,7 +123,8 @@ export class Comparer {
     };
     const both = (await describe(this.#restate)).intersection(await describe(this.#stet));
     const lacking = table.key.find((name) => !both.has(name));
-    if (lacking !== undefined) throw differs(`A server has no column ${lacking} in ${table.name}`);
+    if (lacking !== undefined)
+      throw mismatchError(`A server has no column ${lacking} in ${table.name}`);
     const columns = [...both].filter((name) => !table.unselected?.includes(name));
     this.#columns.set(table, columns);
     return columns;
@@ -127,7 +132,7 @@ export class Comparer {
 }
 
 /** Hashes long values, and strips leading byte-order marks, which Stet's SQL does not print. */
-function normalize(row: Row, { key }: Table): Row {
+function normalize(row: ComparedRow, { key }: ComparedTable): ComparedRow {
   const columns = Object.entries(row).map(([name, value]) => {
     if (typeof value !== "string") return [name, value];
     const text = value.replace(/^\ufeff+/, "");
@@ -137,14 +142,19 @@ function normalize(row: Row, { key }: Table): Row {
   return Object.fromEntries(columns);
 }
 
-function describeDifference(table: Table, column: string, row: Row, copy: Row): string {
+function describeDifference(
+  table: ComparedTable,
+  column: string,
+  row: ComparedRow,
+  copy: ComparedRow,
+): string {
   const text = `${table.nameOf(row)} has another ${column}`;
   if (table.payloads?.includes(column)) return `${text} in the cluster than on Restate`;
   const [there, here] = [row, copy].map((side) => JSON.stringify(side[column] ?? null));
   return `${text} in the cluster (${here}) than on Restate (${there})`;
 }
 
-export function differs(text: string): OperatorError {
+export function mismatchError(text: string): OperatorError {
   const advice =
     "Stop all that uses Restate, such as callbacks to awakeables, and repeat the command. If the " +
     "difference stays, repeat it with an empty cluster, or go back with --undo";
@@ -155,30 +165,30 @@ export function differs(text: string): OperatorError {
  * Compares all imported tables. In the result, `sampled` lists the services that were too large to
  * compare in full.
  */
-export async function compareTables({ run, source, file }: Move, delayedCount: number) {
-  const progress = new Progress(run, "Comparing");
-  const cluster = new Tables(run, (path, request) => run.client.call(path, request));
+export async function compareTables({ run, source, file }: ImportContext, delayedCount: number) {
+  const progress = new StepProgress(run, "Comparing");
+  const cluster = new SqlClient(run, (path, request) => run.client.call(path, request));
   const paused = new Set(file.pausedInvocations);
   const context = { paused, stoppedAtMs: Date.parse(file.stoppedAt as string), delayedCount };
-  const comparer = new Comparer(source, cluster, context);
-  const compare = async (table: Table, condition: string) => {
+  const comparer = new TableComparer(source, cluster, context);
+  const compare = async (table: ComparedTable, condition: string) => {
     await comparer.compare(table, condition);
-    progress.show(counted(comparer.count, "row"));
+    progress.show(formatCount(comparer.count, "row"));
   };
   await source.eachPage<{ id: string }>("SELECT id FROM sys_invocation_status", (page) =>
-    compare(INVOCATIONS, isOneOfIds(page)),
+    compare(INVOCATION_TABLE, isOneOfIds(page)),
   );
   const journals = `SELECT id, count(*) AS n, sum(raw_length) AS bytes FROM sys_journal
     WHERE id NOT IN (${JOURNALS_LEFT_BEHIND}) GROUP BY id`;
   await source.eachPage<Size & { id: string }>(journals, async (page) => {
-    for (const some of inRuns(page)) await compare(ENTRIES, isOneOfIds(some));
+    for (const some of inQueryGroups(page)) await compare(JOURNAL_TABLE, isOneOfIds(some));
   });
   const promiseBytes = "length(encode(completion_success_value, 'hex')) / 2";
   const sampled = [
-    ...(await compareValues(source, compare, [STATE, "true", "value_length"])),
-    ...(await compareValues(source, compare, [PROMISES, "completed", promiseBytes])),
+    ...(await compareValues(source, compare, [STATE_TABLE, "true", "value_length"])),
+    ...(await compareValues(source, compare, [PROMISE_TABLE, "completed", promiseBytes])),
   ];
-  await compare(RULES, "true");
+  await compare(RULE_TABLE, "true");
   return { compared: comparer.result, sampled };
 }
 
@@ -188,8 +198,8 @@ export async function compareTables({ run, source, file }: Move, delayedCount: n
  */
 async function compareValues(
   source: Server,
-  compare: (table: Table, condition: string) => Promise<void>,
-  [table, condition, bytes]: readonly [table: Table, condition: string, bytes: string],
+  compare: (table: ComparedTable, condition: string) => Promise<void>,
+  [table, condition, bytes]: readonly [table: ComparedTable, condition: string, bytes: string],
 ): Promise<readonly string[]> {
   const services = await source.rows<Size & { name: string }>(
     `SELECT service_name AS name, count(*) AS n, coalesce(sum(${bytes}), 0) AS bytes
@@ -202,7 +212,7 @@ async function compareValues(
   }
   const sampled: string[] = [];
   for (const service of services) {
-    const all = `${condition} AND service_name = ${literal(service.name)}`;
+    const all = `${condition} AND service_name = ${sqlLiteral(service.name)}`;
     if (fits(service)) {
       await compare(table, all);
       continue;
@@ -213,8 +223,8 @@ async function compareValues(
       FROM ${table.name} WHERE ${all} LIMIT ${SAMPLED_KEYS}`,
     );
     for (const { key, at } of keys)
-      await compare(table, `${all} AND service_key = ${literal(key)} AND partition_key = ${at}`);
-    sampled.push(`${table.name} of ${service.name}: ${counted(keys.length, "key")}`);
+      await compare(table, `${all} AND service_key = ${sqlLiteral(key)} AND partition_key = ${at}`);
+    sampled.push(`${table.name} of ${service.name}: ${formatCount(keys.length, "key")}`);
   }
   return sampled;
 }
@@ -230,13 +240,13 @@ function fits({ n, bytes }: Size): boolean {
 
 function isOneOfIds(rows: readonly { readonly id: string }[]): string {
   const ids = rows.map(({ id }) => id);
-  return isOneOf("id", ids);
+  return sqlOneOf("id", ids);
 }
 
 /**
  * Splits journals into groups that each fit into one query. A single journal may exceed the limits.
  */
-function* inRuns<Journal extends Size>(journals: readonly Journal[]): Iterable<Journal[]> {
+function* inQueryGroups<Journal extends Size>(journals: readonly Journal[]): Iterable<Journal[]> {
   let [run, n, bytes] = [[] as Journal[], 0, 0];
   for (const journal of journals) {
     if (!fits({ n: n + journal.n, bytes: bytes + journal.bytes }) && run.length > 0) {

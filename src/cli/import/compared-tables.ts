@@ -7,23 +7,23 @@
  * Size limits for the journal of a completed invocation, which must fit into one record. Above
  * them, only the result is imported.
  */
-export const ENDED_JOURNAL = { entriesMax: 16_384, bytesMax: 15 * 1024 * 1024 };
+export const COMPLETED_JOURNAL_LIMITS = { entriesMax: 16_384, bytesMax: 15 * 1024 * 1024 };
 
 /** Selects the completed invocations that keep only their result. */
 export const JOURNALS_LEFT_BEHIND = `SELECT id FROM (SELECT id FROM sys_journal GROUP BY id
-    HAVING min(version) < 2 OR count(*) > ${ENDED_JOURNAL.entriesMax}
-      OR sum(raw_length) > ${ENDED_JOURNAL.bytesMax})
+    HAVING min(version) < 2 OR count(*) > ${COMPLETED_JOURNAL_LIMITS.entriesMax}
+      OR sum(raw_length) > ${COMPLETED_JOURNAL_LIMITS.bytesMax})
   WHERE id IN (SELECT id FROM sys_invocation_status WHERE status = 'completed')`;
 
-export const PARTS = [
+export const COMPARED_PARTS = [
   ...(["started invocations", "queued calls", "delayed calls", "retained results"] as const),
   ...(["journal entries", "state values", "promises", "rules"] as const),
 ];
 
-export type Part = (typeof PARTS)[number];
-export type Row = Readonly<Record<string, unknown>>;
+export type ComparedPart = (typeof COMPARED_PARTS)[number];
+export type ComparedRow = Readonly<Record<string, unknown>>;
 
-export interface Context {
+export interface ComparisonContext {
   /** The invocations that were already paused before the import. */
   readonly paused: ReadonlySet<unknown>;
   readonly stoppedAtMs: number;
@@ -31,9 +31,9 @@ export interface Context {
 }
 
 /** Returns whether the difference between two rows in a column is allowed. */
-type Difference = (restate: Row, stet: Row, context: Context) => boolean;
+type Difference = (restate: ComparedRow, stet: ComparedRow, context: ComparisonContext) => boolean;
 
-export interface Table {
+export interface ComparedTable {
   readonly name: string;
   readonly key: readonly string[];
   /** A SQL expression that distinguishes keys that differ only in a leading byte-order mark. */
@@ -46,20 +46,20 @@ export interface Table {
    * Returns whether the import sends this row only after the comparison, so that it may still be
    * missing.
    */
-  readonly comesLater?: (restate: Row, stet: Row | undefined) => boolean;
-  nameOf(row: Row): string;
-  partOf(stet: Row, restate: Row): Part;
+  readonly comesLater?: (restate: ComparedRow, stet: ComparedRow | undefined) => boolean;
+  nameOf(row: ComparedRow): string;
+  partOf(stet: ComparedRow, restate: ComparedRow): ComparedPart;
 }
 
-function always(...columns: readonly string[]): Table["differences"] {
+function always(...columns: readonly string[]): ComparedTable["differences"] {
   return Object.fromEntries(columns.map((column) => [column, () => true]));
 }
 
-function dueMs({ scheduled_start_at: time }: Row): number {
+function dueMs({ scheduled_start_at: time }: ComparedRow): number {
   return Date.parse(String(time));
 }
 
-function isWaiting({ status }: Row): boolean {
+function isWaiting({ status }: ComparedRow): boolean {
   return status === "inboxed" || status === "scheduled";
 }
 
@@ -88,13 +88,13 @@ const startMayDiffer: Difference = (restate, stet, { delayedCount }) => {
 
 /** Stet keeps durations in whole milliseconds, and for at most 8,000 years. */
 function retentionMayDiffer(column: string): Difference {
-  const seconds = (row: Row) => Number(/^PT([\d.]+)S$/.exec(String(row[column]))?.[1]);
+  const seconds = (row: ComparedRow) => Number(/^PT([\d.]+)S$/.exec(String(row[column]))?.[1]);
   const [YEARS_8000, MS] = [8_000 * 365 * 86_400, 0.001];
   return (restate, stet) =>
     Math.abs(Math.min(seconds(restate), YEARS_8000) - Math.min(seconds(stet), YEARS_8000)) < MS;
 }
 
-export const INVOCATIONS: Table = {
+export const INVOCATION_TABLE: ComparedTable = {
   name: "sys_invocation_status",
   key: ["id"],
   differences: {
@@ -125,7 +125,7 @@ export const INVOCATIONS: Table = {
   },
 };
 
-export const ENTRIES: Table = {
+export const JOURNAL_TABLE: ComparedTable = {
   name: "sys_journal",
   key: ["id", "index"],
   differences: {},
@@ -148,11 +148,11 @@ const OF_OBJECT = {
   differences: {},
 };
 
-function ownerOf({ scope, service_name: service, service_key: key }: Row): string {
+function ownerOf({ scope, service_name: service, service_key: key }: ComparedRow): string {
   return `${service}/${key}${scope === undefined ? "" : ` in the scope ${scope}`}`;
 }
 
-export const STATE: Table = {
+export const STATE_TABLE: ComparedTable = {
   ...OF_OBJECT,
   name: "state",
   payloads: ["value", "value_utf8"],
@@ -160,7 +160,7 @@ export const STATE: Table = {
   partOf: () => "state values",
 };
 
-export const PROMISES: Table = {
+export const PROMISE_TABLE: ComparedTable = {
   ...OF_OBJECT,
   name: "sys_promise",
   payloads: ["completion_success_value", "completion_success_value_utf8", "completion_failure"],
@@ -168,7 +168,7 @@ export const PROMISES: Table = {
   partOf: () => "promises",
 };
 
-export const RULES: Table = {
+export const RULE_TABLE: ComparedTable = {
   name: "sys_rules",
   key: ["pattern"],
   // Each server has its own version numbers and modification times for rules.

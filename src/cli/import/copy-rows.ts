@@ -9,15 +9,21 @@ import { type DigestsReply, IMPORT_PATH, IMPORT_ROWS_MAX } from "#core/api-types
 import { importedBytesOf } from "#core/records/command-kinds";
 import { importBatchCodec } from "#core/records/import-codec";
 import type { CopiedRow, ImportedRow } from "#core/state-machine/imported-rows";
-import { differs } from "./compare-tables.ts";
-import { Progress } from "./progress.ts";
+import { mismatchError } from "./compare-tables.ts";
+import { StepProgress } from "./progress.ts";
 import { readCompleted, readPromises, readState } from "./read-retained.ts";
-import { type Emit, readDelayed, readQueued, readStarted, readWaits } from "./read-unfinished.ts";
-import type { Source } from "./source.ts";
-import type { Move } from "./stop-source.ts";
-import { persist } from "./tables.ts";
+import {
+  type EmitRow,
+  readDelayed,
+  readQueued,
+  readStarted,
+  readWaits,
+} from "./read-unfinished.ts";
+import type { RestateClient } from "./source.ts";
+import type { ImportContext } from "./stop-source.ts";
+import { withRetries } from "./tables.ts";
 
-type Copy = Move & { readonly ingress: Source };
+type Copy = ImportContext & { readonly ingress: RestateClient };
 
 /**
  * The parts in the order of copying. Invocations that hold a key come before the calls queued
@@ -34,7 +40,7 @@ const PARTS = {
 };
 
 type Part = keyof typeof PARTS;
-export type Counts = Readonly<Record<Part, number>>;
+export type ImportCounts = Readonly<Record<Part, number>>;
 
 const PART_NAMES = Object.keys(PARTS) as Part[];
 export const BATCH_BYTES_MAX = 2 * 1024 * 1024;
@@ -44,8 +50,8 @@ export const BATCH_BYTES_MAX = 2 * 1024 * 1024;
  */
 const ENTRY_WEIGHT = 128;
 
-export async function copyRows(move: Copy, totals: Counts): Promise<void> {
-  const progress = new Progress(move.run, "Copying");
+export async function copyRows(move: Copy, totals: ImportCounts): Promise<void> {
+  const progress = new StepProgress(move.run, "Copying");
   for (const part of PART_NAMES) {
     let count = 0;
     const send = async (rows: readonly CopiedRow[]): Promise<void> => {
@@ -63,18 +69,18 @@ export async function copyRows(move: Copy, totals: Counts): Promise<void> {
  * seeds, and results without a journal. A mismatch is possible because the cluster keeps
  * conflicting rows from an earlier run.
  */
-async function readBack(move: Move, rows: readonly CopiedRow[]): Promise<void> {
+async function readBack(move: ImportContext, rows: readonly CopiedRow[]): Promise<void> {
   const { digests } = await post<DigestsReply>(move, "digests", { rows: rows.map(nameOf) });
   const at = rows.findIndex((row, index) => digests[index] !== digestOf(row));
   const row = rows[at];
   if (row === undefined) return;
   const name = "id" in row ? row.id : `The ${row.kind} ${row.name} of ${row.instance}`;
   const problem = digests[at] ? "is different on Restate" : "is missing in the cluster";
-  throw differs(`${name} ${problem}`);
+  throw mismatchError(`${name} ${problem}`);
 }
 
-export async function wakeInvocations(move: Move, totals: Counts): Promise<void> {
-  const progress = new Progress(move.run, "Setting timers, and connecting callers");
+export async function wakeInvocations(move: ImportContext, totals: ImportCounts): Promise<void> {
+  const progress = new StepProgress(move.run, "Setting timers, and connecting callers");
   let count = 0;
   const send = async (rows: readonly ImportedRow[]): Promise<void> => {
     await store(move, rows);
@@ -86,7 +92,7 @@ export async function wakeInvocations(move: Move, totals: Counts): Promise<void>
 
 /** Sends batches one at a time, and reads the next batch while the previous one is in flight. */
 async function inBatches<Row extends ImportedRow>(
-  read: (emit: Emit<Row>) => Promise<void>,
+  read: (emit: EmitRow<Row>) => Promise<void>,
   send: (rows: readonly Row[]) => Promise<void>,
 ): Promise<void> {
   const turns = new Semaphore();
@@ -113,11 +119,11 @@ async function inBatches<Row extends ImportedRow>(
   await sending;
 }
 
-function store(move: Move, rows: readonly ImportedRow[]): Promise<void> {
+function store(move: ImportContext, rows: readonly ImportedRow[]): Promise<void> {
   return post(move, "rows", encode(importBatchCodec, { rows }));
 }
 
-function post<T>({ run, file }: Move, route: string, body: unknown): Promise<T> {
+function post<T>({ run, file }: ImportContext, route: string, body: unknown): Promise<T> {
   const path = `${IMPORT_PATH}/${file.id}/${route}`;
-  return persist(run, () => run.client.call<T>(path, { method: "POST", body }));
+  return withRetries(run, () => run.client.call<T>(path, { method: "POST", body }));
 }

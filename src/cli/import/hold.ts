@@ -11,7 +11,7 @@ const PREFIX = "stet-import:";
 export const IS_HELD = `coalesce(suspended_waiting_future_json, '') LIKE '%"${PREFIX}%'`;
 
 /** The data that is encoded in the name of the signal that holds an invocation. */
-export interface Hold {
+export interface HoldSignalData {
   /**
    * The seed of the handler's random numbers. Null if its protocol version has no seed, and missing
    * if it was unreadable.
@@ -24,13 +24,13 @@ export interface Hold {
   readonly awaiting?: Future | undefined;
 }
 
-export function signalNameOf(hold: Hold): string {
+export function signalNameOf(hold: HoldSignalData): string {
   return PREFIX + JSON.stringify(hold);
 }
 
 /** @param json the column `suspended_waiting_future_json` */
-export function holdIn(json: string | undefined): Hold | undefined {
-  const name = futureIn(json)?.namedSignals.find((each) => each.startsWith(PREFIX));
+export function parseHold(json: string | undefined): HoldSignalData | undefined {
+  const name = parseFuture(json)?.namedSignals.find((each) => each.startsWith(PREFIX));
   return name === undefined ? undefined : JSON.parse(name.slice(PREFIX.length));
 }
 
@@ -39,7 +39,7 @@ export function holdIn(json: string | undefined): Hold | undefined {
  * never wake for a dropped part. An invocation without a future is replayed, and then reports its
  * future again.
  */
-export function futureIn(json: string | undefined): Future | undefined {
+export function parseFuture(json: string | undefined): Future | undefined {
   if (json === undefined) return undefined;
   const leavesIn = (text: string) => text.split('{"Single":').length - 1;
   try {

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { changingCommand, type Run, runs, withRequestTimeout } from "../command.ts";
+import { type CommandRun, changingCommand, withAction, withRequestTimeout } from "../command.ts";
 
 interface ImportOptions {
   readonly from: string;
@@ -15,7 +15,7 @@ interface ImportOptions {
   readonly force?: true;
 }
 
-export type ImportRun = Run<ImportOptions>;
+export type ImportRun = CommandRun<ImportOptions>;
 
 export function importCommand(): Command {
   const command = changingCommand(
@@ -38,7 +38,7 @@ export function importCommand(): Command {
       '\nThe cluster stays paused until "stet cluster resume". After an interruption, repeat\n' +
         "the command. A dry run exits with 1 if something prevents the import.",
     );
-  return runs<ImportOptions>(withRequestTimeout(command, "2m"), async (run) => {
+  return withAction<ImportOptions>(withRequestTimeout(command, "2m"), async (run) => {
     const { runImport } = await import("./run-import.ts");
     return runImport(run);
   });

@@ -14,7 +14,7 @@ import type {
   ServiceReply,
 } from "#core/api-types/registry";
 import { usageError } from "../operator/operator-error.ts";
-import type { Source } from "./source.ts";
+import type { RestateClient } from "./source.ts";
 
 export interface SourceDeployment extends DeploymentReply<ServiceReply> {
   readonly auth?: unknown;
@@ -59,7 +59,7 @@ export interface ImportFile {
 }
 
 export async function describeSource(
-  source: Source,
+  source: RestateClient,
   id: string = randomUUID(),
 ): Promise<ImportFile> {
   const { services } = await source.call<ServiceList>("/services");
@@ -90,7 +90,7 @@ export async function describeSource(
   };
 }
 
-type Server = Pick<Source, "call">;
+type Server = Pick<RestateClient, "call">;
 
 export async function listDeployments(server: Server): Promise<readonly DeploymentReply[]> {
   return (await server.call<DeploymentList>("/deployments")).deployments;

@@ -16,10 +16,10 @@ import {
 import { decodeCommand } from "#core/service-protocol/index";
 import type { WakingRow } from "#core/state-machine/imported-rows";
 import { invocationIdOf } from "#runtime/calls/call-subject";
-import { isOneOf } from "../admin/sql-text.ts";
+import { sqlOneOf } from "../admin/sql-text.ts";
 import { OperatorError } from "../operator/operator-error.ts";
-import { Columns } from "./columns.ts";
-import type { Source } from "./source.ts";
+import { ColumnReader } from "./columns.ts";
+import type { RestateClient } from "./source.ts";
 import type { StatusRow } from "./status-row.ts";
 
 /** Maximum total size of the journals in memory. A single journal may be larger. */
@@ -46,8 +46,8 @@ export const SELECT_ENTRIES =
 
 /** @throws UnreadableValue */
 export function entryOf(row: EntryRow): JournalEntry {
-  const index = new Columns(`an entry in the journal of ${row.id}`, row).get("index");
-  const columns = new Columns(`entry ${index} in the journal of ${row.id}`, row);
+  const index = new ColumnReader(`an entry in the journal of ${row.id}`, row).get("index");
+  const columns = new ColumnReader(`entry ${index} in the journal of ${row.id}`, row);
   return {
     type: columns.parse("entry_type", (name) => TYPES.get(name)),
     body: columns.bytes("raw"),
@@ -61,7 +61,7 @@ export type WithJournal<Row> = readonly [row: Row, journal: readonly JournalEntr
 
 /** Passes rows with their journals to `take`, in order, in groups that fit into memory. */
 export async function withJournals<Row extends Owner>(
-  source: Source,
+  source: RestateClient,
   rows: readonly Row[],
   take: (some: readonly WithJournal<Row>[]) => Promise<void>,
 ): Promise<void> {
@@ -78,12 +78,12 @@ export async function withJournals<Row extends Owner>(
   }
 }
 
-async function readJournals(source: Source, rows: readonly Owner[]) {
+async function readJournals(source: RestateClient, rows: readonly Owner[]) {
   const journals = new Map<string, JournalEntry[]>();
   const ids = rows.filter((row) => row.journal_size !== 0).map(({ id }) => id);
   if (ids.length === 0) return journals;
   let bytes = 0;
-  await source.stream<EntryRow>(`${SELECT_ENTRIES} AND ${isOneOf("id", ids)}`, (page) => {
+  await source.stream<EntryRow>(`${SELECT_ENTRIES} AND ${sqlOneOf("id", ids)}`, (page) => {
     for (const row of page) {
       const [entry, journal] = [entryOf(row), journals.get(row.id) ?? []];
       journal[row.index] = entry;
@@ -93,11 +93,11 @@ async function readJournals(source: Source, rows: readonly Owner[]) {
     if (bytes > HELD_BYTES_MAX && ids.length > 1) throw TOO_MUCH;
   });
   for (const [id, journal] of journals)
-    if (journal.includes(undefined as never)) throw unreadable(id, "has a gap");
+    if (journal.includes(undefined as never)) throw unreadableJournal(id, "has a gap");
   return journals;
 }
 
-export function unreadable(id: string, problem: string): OperatorError {
+export function unreadableJournal(id: string, problem: string): OperatorError {
   const advice = "Repeat the command. If it fails again, go back with --undo";
   return new OperatorError("IMPORT_REFUSED", `The journal of ${id} ${problem}`, { advice });
 }
@@ -138,7 +138,7 @@ export function* openCommands(
       const callee =
         command.kind === "call" ? results.get(command.invocationIdCompletionId) : undefined;
       if (callee?.kind !== "invocation-id")
-        throw unreadable(id, `lacks the answer to a ${entryTypeName(type)}`);
+        throw unreadableJournal(id, `lacks the answer to a ${entryTypeName(type)}`);
       yield { ...awaiting, targetId: callee.invocationId as InvocationId };
     }
   }

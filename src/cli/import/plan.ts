@@ -6,20 +6,20 @@ import { errorMessage } from "#base/error-message";
 import { urlPath } from "#base/url-path";
 import { IMPORT_PATH, type ImportStatus } from "#core/api-types/import";
 import { checkValues } from "./check-values.ts";
-import { Columns } from "./columns.ts";
+import { ColumnReader } from "./columns.ts";
 import { JOURNALS_LEFT_BEHIND } from "./compared-tables.ts";
-import { BATCH_BYTES_MAX, type Counts } from "./copy-rows.ts";
+import { BATCH_BYTES_MAX, type ImportCounts } from "./copy-rows.ts";
 import { listDeployments, listSubscriptions } from "./import-file.ts";
-import { counted, NAMED_MAX } from "./progress.ts";
+import { formatCount, NAMED_MAX } from "./progress.ts";
 import { fetchResult } from "./read-retained.ts";
 import { planRegistry } from "./registry.ts";
 import { describeAttempts, readAttempts } from "./running-attempts.ts";
-import type { Source } from "./source.ts";
-import { STAND_IN_PATH, type StandIn } from "./stand-in.ts";
+import type { RestateClient } from "./source.ts";
+import { STAND_IN_PATH, type StandInServer } from "./stand-in.ts";
 import type { StatusRow } from "./status-row.ts";
-import type { Move } from "./stop-source.ts";
+import type { ImportContext } from "./stop-source.ts";
 
-export interface Findings {
+export interface ImportFindings {
   /** Problems that prevent the import. */
   readonly obstacles: string[];
   /** Losses that require `--accept-losses`. */
@@ -33,14 +33,14 @@ const VALUE_BYTES_MAX = 32 * 1024 * 1024 - 64 * 1024;
 const STATUS = "SELECT id FROM sys_invocation_status WHERE";
 const OBJECT = "SELECT service_name || '/' || service_key || ' ' || key AS id";
 
-export const KILLED = [
+export const KILLED_INVOCATIONS_CHECK = [
   "losses",
   "Invocations that their retry policy has killed while the import was interrupted",
   `${STATUS} completion_failure LIKE '%${STAND_IN_PATH}%'`,
 ] as const;
 
 /** Each check has a message, and a query for the rows that the message applies to. */
-const CHECKS: readonly (readonly [kind: keyof Findings, text: string, query: string])[] = [
+const CHECKS: readonly (readonly [kind: keyof ImportFindings, text: string, query: string])[] = [
   [
     "obstacles",
     "Unfinished invocations with a protocol before version 5. Let them end, or kill them",
@@ -73,7 +73,7 @@ const CHECKS: readonly (readonly [kind: keyof Findings, text: string, query: str
     `SELECT lock_name AS id FROM sys_vqueue_meta WHERE id IN
       (SELECT id FROM sys_vqueues WHERE entry_kind = 'state-mutation' AND stage <> 'finished')`,
   ],
-  KILLED,
+  KILLED_INVOCATIONS_CHECK,
   [
     "notes",
     "Completed invocations that keep only their result, since the journal is too large or too old",
@@ -94,7 +94,10 @@ const OF_KAFKA =
   "Subscriptions continue at the offsets of their consumer groups. A record that Restate reads " +
   "while it stops can be called twice: pause the producers, and let the lag reach 0 first";
 
-export async function planImport(move: Move & { ingress: Source }, standIn: StandIn) {
+export async function planImport(
+  move: ImportContext & { ingress: RestateClient },
+  standIn: StandInServer,
+) {
   const { run, source, file } = move;
   const findings = await checkRows(source);
   // A repeated run skips this check, since attempts may be failing meanwhile. Its copy would stop
@@ -111,11 +114,11 @@ export async function planImport(move: Move & { ingress: Source }, standIn: Stan
   const open = file.services.filter((service) => service.public).length;
   const needed = file.deployments.filter(({ isNeeded }) => isNeeded).length;
   const changes = [
-    `Point ${counted(needed, "deployment")} at this command (${standIn.origin}), so that no ` +
+    `Point ${formatCount(needed, "deployment")} at this command (${standIn.origin}), so that no ` +
       "handler runs any more",
-    `Make ${counted(open, "service")} private, so that new calls are refused`,
+    `Make ${formatCount(open, "service")} private, so that new calls are refused`,
     ...(counts.subscriptions > 0
-      ? [`Delete ${counted(counts.subscriptions, "subscription")}`]
+      ? [`Delete ${formatCount(counts.subscriptions, "subscription")}`]
       : []),
     "Cut off the attempts that only wait, and let the others end",
     "Suspend the started invocations, and pause the queues",
@@ -124,7 +127,7 @@ export async function planImport(move: Move & { ingress: Source }, standIn: Stan
   return { steps, plan: { moves, changes, ...findings } };
 }
 
-async function warnOfAttempts({ run, source }: Move): Promise<readonly string[]> {
+async function warnOfAttempts({ run, source }: ImportContext): Promise<readonly string[]> {
   const working = (await readAttempts(source)).filter(({ work }) => work !== undefined);
   if (working.length === 0) return [];
   const { drainTimeout, interrupt } = run.options;
@@ -135,7 +138,7 @@ async function warnOfAttempts({ run, source }: Move): Promise<readonly string[]>
   ];
 }
 
-function warnOfKills({ file }: Move): readonly string[] {
+function warnOfKills({ file }: ImportContext): readonly string[] {
   const services = file.deployments.flatMap((each) => (each.isNeeded ? each.services : []));
   const kills = ({ retry_policy: policy }: Readonly<Record<string, unknown>>) =>
     (policy as { on_max_attempts?: string } | undefined)?.on_max_attempts === "Kill";
@@ -146,7 +149,7 @@ function warnOfKills({ file }: Move): readonly string[] {
   return names.length === 0 ? [] : [`${text} ${[...new Set(names)].join(", ")}`];
 }
 
-export async function countRows(source: Source): Promise<Counts> {
+export async function countRows(source: RestateClient): Promise<ImportCounts> {
   const rows = await source.rows<{ status: string; n: number }>(
     "SELECT status, count(*) AS n FROM sys_invocation_status GROUP BY status",
   );
@@ -162,8 +165,8 @@ export async function countRows(source: Source): Promise<Counts> {
   };
 }
 
-export async function checkRows(source: Source, checks = CHECKS): Promise<Findings> {
-  const findings: Findings = { obstacles: [], losses: [], notes: [] };
+export async function checkRows(source: RestateClient, checks = CHECKS): Promise<ImportFindings> {
+  const findings: ImportFindings = { obstacles: [], losses: [], notes: [] };
   for (const [kind, text, query] of checks) {
     const examples: string[] = [];
     let count = 0;
@@ -178,7 +181,10 @@ export async function checkRows(source: Source, checks = CHECKS): Promise<Findin
   return findings;
 }
 
-async function checkServers(move: Move & { ingress: Source }, standIn: StandIn) {
+async function checkServers(
+  move: ImportContext & { ingress: RestateClient },
+  standIn: StandInServer,
+) {
   const { run, source, ingress, file } = move;
   const obstacles: string[] = [];
   const { import: present, obstacle } = await run.client.call<ImportStatus>(IMPORT_PATH);
@@ -197,8 +203,8 @@ async function checkServers(move: Move & { ingress: Source }, standIn: StandIn) 
   for (const { id } of [...(await listDeployments(source)), ...(await listSubscriptions(source))]) {
     if (!known.has(id)) obstacles.push(`${id} was added to Restate during the import. Remove it`);
   }
-  const attempt = (asked: Promise<unknown>, text: string) =>
-    asked.catch((error) => obstacles.push(`${text}. ${errorMessage(error)}`));
+  const attempt = (request: Promise<unknown>, text: string) =>
+    request.catch((error) => obstacles.push(`${text}. ${errorMessage(error)}`));
   for (const deployment of file.deployments.filter(({ isNeeded }) => isNeeded)) {
     const body = { ...standIn.addressFor(deployment), dry_run: true };
     const { length } = obstacles;
@@ -221,7 +227,7 @@ async function checkServers(move: Move & { ingress: Source }, standIn: StandIn) 
     const fetch = async () => {
       const hasFailed = row.completion_failure !== undefined;
       const failure = hasFailed
-        ? new Columns(row.id, row).failure("completion_failure")
+        ? new ColumnReader(row.id, row).failure("completion_failure")
         : undefined;
       await fetchResult(ingress, row.id, failure);
     };

@@ -9,7 +9,7 @@ export const NAMED_MAX = 10;
  * Shows the progress of a step: in the status line of a terminal, or otherwise as an occasional
  * line.
  */
-export class Progress {
+export class StepProgress {
   readonly #run: ImportRun;
   #printedAtMs: number;
 
@@ -31,12 +31,12 @@ export class Progress {
   }
 }
 
-export function counted(count: number, word: string): string {
+export function formatCount(count: number, word: string): string {
   return `${count} ${plural(count, word)}`;
 }
 
 /** Joins the first few items, and says how many of the `count` items are left out. */
-export function listed(items: readonly string[], count = items.length): string {
+export function formatList(items: readonly string[], count = items.length): string {
   const more = count > NAMED_MAX ? `; and ${count - NAMED_MAX} more` : "";
   return items.slice(0, NAMED_MAX).join("; ") + more;
 }

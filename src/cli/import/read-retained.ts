@@ -10,33 +10,39 @@ import {
   type JournalEntry,
 } from "#core/model/index";
 import type { CopiedRow } from "#core/state-machine/imported-rows";
-import { literal } from "../admin/sql-text.ts";
-import { Columns, UnreadableValue } from "./columns.ts";
-import { ENDED_JOURNAL } from "./compared-tables.ts";
+import { sqlLiteral } from "../admin/sql-text.ts";
+import { ColumnReader, UnreadableValue } from "./columns.ts";
+import { COMPLETED_JOURNAL_LIMITS } from "./compared-tables.ts";
 import { withJournals } from "./journals.ts";
-import type { Emit } from "./read-unfinished.ts";
-import type { Source } from "./source.ts";
+import type { EmitRow } from "./read-unfinished.ts";
+import type { RestateClient } from "./source.ts";
 import { endOf, invocationOf, SELECT_STATUS, type StatusRow } from "./status-row.ts";
-import type { Move } from "./stop-source.ts";
-import { persist } from "./tables.ts";
+import type { ImportContext } from "./stop-source.ts";
+import { withRetries } from "./tables.ts";
 
 const FETCHES_MAX = 8;
 /** A result can be any bytes, so only this header distinguishes it from a proxy's sign-in page. */
 const OF_INGRESS = { expectedHeader: "x-restate-id" };
 
-export async function readCompleted(move: Move & { ingress: Source }, emit: Emit): Promise<void> {
+export async function readCompleted(
+  move: ImportContext & { ingress: RestateClient },
+  emit: EmitRow,
+): Promise<void> {
   const { run, source, ingress, file } = move;
   const take = async (row: StatusRow, journal: readonly JournalEntry[]): Promise<void> => {
     const { atMs, failure } = endOf(row);
     const result =
       resultIn(journal, failure) ??
-      (await persist(run, () => fetchResult(ingress, row.id, failure)).catch(async (error) => {
+      (await withRetries(run, () => fetchResult(ingress, row.id, failure)).catch(async (error) => {
         // Ignore the error if the invocation's retention has just ended.
-        if (await source.count(`sys_invocation_status WHERE id = ${literal(row.id)}`)) throw error;
+        if (await source.count(`sys_invocation_status WHERE id = ${sqlLiteral(row.id)}`))
+          throw error;
       }));
     if (result === undefined) return;
     const bytes = journal.reduce((sum, { body }) => sum + body.length, 0);
-    const fits = journal.length <= ENDED_JOURNAL.entriesMax && bytes <= ENDED_JOURNAL.bytesMax;
+    const fits =
+      journal.length <= COMPLETED_JOURNAL_LIMITS.entriesMax &&
+      bytes <= COMPLETED_JOURNAL_LIMITS.bytesMax;
     const stage = { kind: "completed", atMs, result } as const;
     await emit({ ...invocationOf(row, file), entries: fits ? journal : [], stage });
   };
@@ -60,7 +66,7 @@ function resultIn(
 
 /** @param failure the failure as SQL shows it, without its metadata */
 export async function fetchResult(
-  ingress: Source,
+  ingress: RestateClient,
   id: string,
   failure?: Failure,
 ): Promise<InvocationResult> {
@@ -96,13 +102,13 @@ export const SELECT_STATE = `SELECT ${NAMES}, value FROM state`;
 export const SELECT_PROMISES = `SELECT ${NAMES}, completion_success_value, completion_failure
   FROM sys_promise WHERE completed`;
 
-export async function readState({ source }: Move, emit: Emit): Promise<void> {
+export async function readState({ source }: ImportContext, emit: EmitRow): Promise<void> {
   await source.stream<ValueRow>(SELECT_STATE, async (page) => {
     for (const row of page) await emit(stateOf(row));
   });
 }
 
-export async function readPromises({ source }: Move, emit: Emit): Promise<void> {
+export async function readPromises({ source }: ImportContext, emit: EmitRow): Promise<void> {
   await source.stream<ValueRow>(SELECT_PROMISES, async (page) => {
     for (const row of page) await emit(promiseOf(row));
   });
@@ -126,7 +132,7 @@ export function promiseOf(row: ValueRow): CopiedRow {
 
 function namesOf(kind: string, row: ValueRow) {
   const subject = `the ${kind} ${row.key} of ${row.service_name}/${row.service_key}`;
-  const columns = new Columns(subject, row);
+  const columns = new ColumnReader(subject, row);
   const [service, key] = [columns.get("service_name"), columns.get("service_key")];
   const instance = instanceOf({ scope: row.scope, service, key });
   return { columns, instance, name: columns.get("key") };

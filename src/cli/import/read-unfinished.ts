@@ -9,15 +9,15 @@ import {
   TIME_MS_MAX,
 } from "#core/model/index";
 import type { CopiedRow, ImportedRow } from "#core/state-machine/imported-rows";
-import { isOneOf, literal } from "../admin/sql-text.ts";
+import { sqlLiteral, sqlOneOf } from "../admin/sql-text.ts";
 import { OperatorError } from "../operator/operator-error.ts";
-import { Columns, UnreadableValue } from "./columns.ts";
-import { type Hold, holdIn } from "./hold.ts";
-import { openCommands, unreadable, withJournals } from "./journals.ts";
+import { ColumnReader, UnreadableValue } from "./columns.ts";
+import { type HoldSignalData, parseHold } from "./hold.ts";
+import { openCommands, unreadableJournal, withJournals } from "./journals.ts";
 import { invocationOf, SELECT_STATUS, type StatusRow } from "./status-row.ts";
-import type { Move } from "./stop-source.ts";
+import type { ImportContext } from "./stop-source.ts";
 
-export type Emit<Row = CopiedRow> = (row: Row) => Promise<void> | undefined;
+export type EmitRow<Row = CopiedRow> = (row: Row) => Promise<void> | undefined;
 
 const RUN_ENTRIES_MAX = 2_048;
 const RUN_BYTES_MAX = 1024 * 1024;
@@ -40,7 +40,7 @@ interface QueuedRow extends StatusRow {
   readonly needsLock: boolean;
 }
 
-export async function readStarted(move: Move, emit: Emit): Promise<void> {
+export async function readStarted(move: ImportContext, emit: EmitRow): Promise<void> {
   const paused = new Set(move.file.pausedInvocations);
   await eachUnfinished(move, STARTED, async (row, whole) => {
     const { seed, awaiting = ONLY_CANCEL } = requireHold(row);
@@ -51,7 +51,7 @@ export async function readStarted(move: Move, emit: Emit): Promise<void> {
     const stage = paused.has(id)
       ? ({ kind: "paused" } as const)
       : ({ kind: "suspended", awaiting } as const);
-    for (const { from, entries } of runsOf(settled(whole))) {
+    for (const { from, entries } of chunksOf(settled(whole))) {
       if (from > 0) await emit({ kind: "entries", id, scope, from, entries });
       else await emit({ ...invocation, metadata: { ...metadata, randomSeed }, entries, stage });
     }
@@ -62,11 +62,11 @@ export async function readStarted(move: Move, emit: Emit): Promise<void> {
  * Emits the rows that connect the waits of started invocations and wake them. It also resends
  * trailing notifications, which may have arrived after the copy.
  */
-export async function readWaits(move: Move, emit: Emit<ImportedRow>): Promise<void> {
+export async function readWaits(move: ImportContext, emit: EmitRow<ImportedRow>): Promise<void> {
   await eachUnfinished(move, STARTED, async (row, journal) => {
     const { id, scope } = row;
     const tail = journal.findLastIndex(({ type }) => !isNotificationType(type)) + 1;
-    for (const { from, entries } of runsOf(journal.slice(tail)))
+    for (const { from, entries } of chunksOf(journal.slice(tail)))
       if (entries.length > 0)
         await emit({ kind: "entries", id, scope, from: tail + from, entries });
     for (const open of openCommands(id, settled(journal))) await emit(open);
@@ -80,14 +80,14 @@ function settled(journal: readonly JournalEntry[]): readonly JournalEntry[] {
   return journal.slice(0, last + 1);
 }
 
-export async function readQueued(move: Move, emit: Emit): Promise<void> {
+export async function readQueued(move: ImportContext, emit: EmitRow): Promise<void> {
   const choice = `stage = 'inbox' AND NOT (${isDelayed(move)}) ORDER BY run_at`;
   await eachUnfinished(move, choice, async (row, entries) => {
     await emit({ ...unstarted(move, row), entries, stage: { kind: "queued" } });
   });
 }
 
-export async function readDelayed(move: Move, emit: Emit): Promise<void> {
+export async function readDelayed(move: ImportContext, emit: EmitRow): Promise<void> {
   const choice = `stage = 'inbox' AND ${isDelayed(move)} ORDER BY id, run_at`;
   let before = { queue: "", timeMs: 0 };
   await eachUnfinished(move, choice, async (row, entries) => {
@@ -95,26 +95,26 @@ export async function readDelayed(move: Move, emit: Emit): Promise<void> {
     // Restate starts an object's calls that are due in the same second in order of arrival, while
     // Stet orders them by time. Adjust the times to keep the order.
     const earliestMs = row.needsLock && row.queue === before.queue ? before.timeMs + 1 : 0;
-    const wantedMs = new Columns(row.id, row).timeMs("scheduled_start_at");
+    const wantedMs = new ColumnReader(row.id, row).timeMs("scheduled_start_at");
     before = { queue: row.queue, timeMs: Math.min(Math.max(wantedMs, earliestMs), TIME_MS_MAX) };
     const metadata = { ...invocation.metadata, executionTimeMs: before.timeMs };
     await emit({ ...invocation, metadata, entries, stage: { kind: "delayed" } });
   });
 }
 
-function isDelayed({ file }: Move): string {
+function isDelayed({ file }: ImportContext): string {
   const stoppedAt = assertPresent(file.stoppedAt, "Restate stands still");
-  return `status = 'scheduled' AND run_at > ${literal(stoppedAt)}`;
+  return `status = 'scheduled' AND run_at > ${sqlLiteral(stoppedAt)}`;
 }
 
-function unstarted({ file }: Move, row: QueuedRow) {
+function unstarted({ file }: ImportContext, row: QueuedRow) {
   if (row.status !== "inboxed" && row.status !== "scheduled") throw hasMoved(row.id);
   return { ...invocationOf(row, file, row.needsLock), pin: undefined };
 }
 
 /** @param choice a condition on `sys_vqueues`, followed by ORDER BY and the leading sort columns */
 async function eachUnfinished(
-  { source }: Move,
+  { source }: ImportContext,
   choice: string,
   take: (row: QueuedRow, journal: readonly JournalEntry[]) => Promise<void>,
 ): Promise<void> {
@@ -123,9 +123,9 @@ async function eachUnfinished(
   await source.eachPage<{ entry_id: string; id: string }>(query, async (page) => {
     const [ids, queues] = [page.map((row) => row.entry_id), new Set(page.map((row) => row.id))];
     const [statuses, metas] = await Promise.all([
-      source.rows<StatusRow>(`${SELECT_STATUS} WHERE ${isOneOf("id", ids)}`),
+      source.rows<StatusRow>(`${SELECT_STATUS} WHERE ${sqlOneOf("id", ids)}`),
       source.rows<{ id: string; lock_name?: string }>(
-        `SELECT id, lock_name FROM sys_vqueue_meta WHERE ${isOneOf("id", [...queues])}`,
+        `SELECT id, lock_name FROM sys_vqueue_meta WHERE ${sqlOneOf("id", [...queues])}`,
       ),
     ]);
     const byId = new Map<string, StatusRow>(statuses.map((row) => [row.id, row]));
@@ -138,7 +138,8 @@ async function eachUnfinished(
     });
     await withJournals(source, rows, async (some) => {
       for (const [row, journal] of some) {
-        if (journal.length < (row.journal_size || 1)) throw unreadable(row.id, "is incomplete");
+        if (journal.length < (row.journal_size || 1))
+          throw unreadableJournal(row.id, "is incomplete");
         await take(row, journal);
       }
     });
@@ -146,7 +147,7 @@ async function eachUnfinished(
 }
 
 /** Splits a journal into chunks that each fit into a record. */
-function* runsOf(journal: readonly JournalEntry[]) {
+function* chunksOf(journal: readonly JournalEntry[]) {
   let [from, bytes] = [0, 0];
   for (const [at, { body }] of journal.entries()) {
     if (at > from && (at - from === RUN_ENTRIES_MAX || bytes + body.length > RUN_BYTES_MAX)) {
@@ -158,8 +159,8 @@ function* runsOf(journal: readonly JournalEntry[]) {
   yield { from, entries: journal.slice(from) };
 }
 
-function requireHold({ id, suspended_waiting_future_json: future }: StatusRow): Hold {
-  const hold = holdIn(future);
+function requireHold({ id, suspended_waiting_future_json: future }: StatusRow): HoldSignalData {
+  const hold = parseHold(future);
   if (hold === undefined) throw hasMoved(id);
   return hold;
 }

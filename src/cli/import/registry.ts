@@ -13,7 +13,7 @@ import type { RegisteredDeployment, ServiceReply } from "#core/api-types/registr
 import { type InvocationId, queueIdOf, SERVICE_SETTINGS } from "#core/model/index";
 import type { AdminRequest } from "../admin/admin-client.ts";
 import { EXIT_FORBIDDEN, EXIT_NETWORK, type OperatorError } from "../operator/operator-error.ts";
-import { Columns } from "./columns.ts";
+import { ColumnReader } from "./columns.ts";
 import {
   addressOf,
   listDeployments,
@@ -21,11 +21,11 @@ import {
   type SourceDeployment,
   type SourceQueue,
 } from "./import-file.ts";
-import type { Findings } from "./plan.ts";
-import type { Move } from "./stop-source.ts";
+import type { ImportFindings } from "./plan.ts";
+import type { ImportContext } from "./stop-source.ts";
 
 /** A request that the import will send to the new cluster. */
-export type Step = AdminRequest & { readonly path: string };
+export type RegistryRequest = AdminRequest & { readonly path: string };
 
 /** The service settings that Restate also has. */
 const SETTINGS = SERVICE_SETTINGS.filter(
@@ -37,10 +37,10 @@ const SETTINGS = SERVICE_SETTINGS.filter(
 const TIMEOUTS = SETTINGS.filter((name) => name.endsWith("_timeout"));
 const DISCOVERIES_MAX = 8;
 
-export async function planRegistry(move: Move, findings: Findings) {
+export async function planRegistry(move: ImportContext, findings: ImportFindings) {
   const { source, file } = move;
   const listed = new Map((await listDeployments(source)).map((each) => [each.id, each]));
-  const planned: Step[][] = [];
+  const planned: RegistryRequest[][] = [];
   await forEachLimited(file.deployments, DISCOVERIES_MAX, async (deployment, at) => {
     const { id, isNeeded } = deployment;
     const present = listed.get(id);
@@ -55,12 +55,12 @@ export async function planRegistry(move: Move, findings: Findings) {
   );
   const body = rules.map(({ concurrency, ...rule }) => ({ ...rule, limits: { concurrency } }));
   const { clusters } = await source.call<KafkaClusters>("/kafka-clusters");
-  const steps: readonly Step[] = [
+  const steps: readonly RegistryRequest[] = [
     // Settings apply to the latest revision, so they are sent after all deployments are registered.
     ...planned.flatMap((each) => each.slice(0, 1)),
     ...planned.flatMap((each) => each.slice(1)),
     { method: "PUT", path: "/limits/rules", body },
-    ...file.pausedQueues.map((queue): Step => {
+    ...file.pausedQueues.map((queue): RegistryRequest => {
       return { method: "POST", path: urlPath`/vqueues/${ownIdOf(queue)}/pause` };
     }),
     ...(await planKafka(move, clusters, findings)),
@@ -80,7 +80,11 @@ export async function planRegistry(move: Move, findings: Findings) {
  * Returns the requests for a deployment: its registration, followed by the settings of its
  * services.
  */
-async function planDeployment(move: Move, deployment: SourceDeployment, findings: Findings) {
+async function planDeployment(
+  move: ImportContext,
+  deployment: SourceDeployment,
+  findings: ImportFindings,
+) {
   const { id, additional_headers, metadata, isNeeded } = deployment;
   const address = { ...addressOf(deployment), additional_headers };
   const found = await discover(move, deployment, address);
@@ -90,10 +94,10 @@ async function planDeployment(move: Move, deployment: SourceDeployment, findings
     return [];
   }
   const services = deployment.services.map(({ name, revision }) => ({ name, revision }));
-  const created_at_ms = new Columns(id, deployment).timeMs("created_at");
+  const created_at_ms = new ColumnReader(id, deployment).timeMs("created_at");
   const body = { ...address, metadata, services, created_at_ms };
   const path = `${IMPORT_PATH}/${move.file.id}/deployments/${id}`;
-  const steps: Step[] = [{ method: "PUT", path, body }];
+  const steps: RegistryRequest[] = [{ method: "PUT", path, body }];
   for (const service of isNeeded ? deployment.services : []) {
     const { name } = service;
     const here = found.get(name) as ServiceReply;
@@ -125,7 +129,7 @@ async function planDeployment(move: Move, deployment: SourceDeployment, findings
  * Returns a deployment's services as the new cluster discovers them, or the reason why it cannot be
  * imported.
  */
-async function discover({ run }: Move, deployment: SourceDeployment, address: object) {
+async function discover({ run }: ImportContext, deployment: SourceDeployment, address: object) {
   if (deployment.auth) return "Stet cannot call it with a Google ID token";
   let services: ReadonlyMap<string, ServiceReply>;
   try {
@@ -166,10 +170,10 @@ interface KafkaClusters {
 }
 
 async function planKafka(
-  { run, file }: Move,
+  { run, file }: ImportContext,
   clusters: KafkaClusters["clusters"],
-  { obstacles }: Findings,
-): Promise<readonly Step[]> {
+  { obstacles }: ImportFindings,
+): Promise<readonly RegistryRequest[]> {
   const present = (await run.client.call<KafkaClusters>("/kafka-clusters")).clusters;
   const subscribed = (await listSubscriptions(run.client)).map(({ id }) => id);
   const check = (what: string, own: KafkaProperties, advice: string): void => {
@@ -183,7 +187,7 @@ async function planKafka(
       obstacles.push(`Stet cannot use ${what}: ${errorMessage(error)}. ${advice}`);
     }
   };
-  const steps: Step[] = [];
+  const steps: RegistryRequest[] = [];
   for (const { name, properties } of clusters) {
     if (present.some((each) => each.name === name)) continue;
     check(

@@ -9,26 +9,32 @@ import { compareTables } from "./compare-tables.ts";
 import { copyRows, wakeInvocations } from "./copy-rows.ts";
 import type { ImportRun } from "./import-command.ts";
 import { describeSource, listDeployments, readImportFile, writeImportFile } from "./import-file.ts";
-import { checkRows, countRows, type Findings, KILLED, planImport } from "./plan.ts";
-import type { Step } from "./registry.ts";
-import { Source } from "./source.ts";
-import { STAND_IN_PATH, StandIn } from "./stand-in.ts";
 import {
+  checkRows,
+  countRows,
+  type ImportFindings,
+  KILLED_INVOCATIONS_CHECK,
+  planImport,
+} from "./plan.ts";
+import type { RegistryRequest } from "./registry.ts";
+import { RestateClient } from "./source.ts";
+import { STAND_IN_PATH, StandInServer } from "./stand-in.ts";
+import {
+  type ImportContext,
   listPublicHandlers,
-  type Move,
   requireStandstill,
   restartSource,
   stopSource,
 } from "./stop-source.ts";
-import { persist } from "./tables.ts";
+import { withRetries } from "./tables.ts";
 
 export async function runImport(run: ImportRun): Promise<ExitCode> {
   const { options } = run;
   if (options.force && !options.undo) throw usageError("--force belongs to --undo");
   parseTimeoutMs(options.drainTimeout);
-  const source = new Source(run, options.from);
+  const source = new RestateClient(run, options.from);
   const { ingress_endpoint: advertised } = await requireRestate(source);
-  const ingress = new Source(run, options.fromIngress ?? advertised ?? "");
+  const ingress = new RestateClient(run, options.fromIngress ?? advertised ?? "");
   const saved = await findFile(run, source);
   if (options.undo) {
     if (saved === undefined) throw usageError(`There is no ${options.file}, and nothing to undo`);
@@ -36,13 +42,13 @@ export async function runImport(run: ImportRun): Promise<ExitCode> {
   }
   run.note(saved ? `Continuing the import of ${options.file}` : `Reading ${source.url}`);
   const file = saved?.hasChangedSource ? saved : await describeSource(source, saved?.id);
-  const standIn = await StandIn.open(options);
+  const standIn = await StandInServer.open(options);
   try {
     const { steps, plan } = await planImport({ run, source, ingress, file }, standIn);
     const text = () => printPlan(run, plan);
     if (!options.dryRun) requireMovable(run, plan);
-    const question = "Stop all work on Restate, and move it to this cluster?";
-    if (!(await run.agreeTo(plan, text, question))) return plan.obstacles.length > 0 ? 1 : 0;
+    const prompt = "Stop all work on Restate, and move it to this cluster?";
+    if (!(await run.agreeTo(plan, text, prompt))) return plan.obstacles.length > 0 ? 1 : 0;
     await prepare({ run, source, file: writeImportFile(options.file, file) }, steps);
     const moved = await transfer({ run, source, ingress, file }, standIn).catch((error) => {
       run.terminal.status("");
@@ -58,7 +64,7 @@ export async function runImport(run: ImportRun): Promise<ExitCode> {
   }
 }
 
-async function requireRestate(source: Source): Promise<Partial<VersionReply>> {
+async function requireRestate(source: RestateClient): Promise<Partial<VersionReply>> {
   const reply = (await source.call<Partial<VersionReply> | undefined>("/version")) ?? {};
   const { version = "of no known version", stet_version: own } = reply;
   if (own === undefined && version.startsWith("1.8.")) return reply;
@@ -73,7 +79,7 @@ async function requireRestate(source: Source): Promise<Partial<VersionReply>> {
  * Reads the import file. Refuses a file that belongs to another server, and refuses to continue
  * without the file if an earlier import has stopped this server.
  */
-async function findFile({ options }: ImportRun, source: Source) {
+async function findFile({ options }: ImportRun, source: RestateClient) {
   const file = readImportFile(options.file);
   const present = await listDeployments(source);
   if (file?.hasChangedSource) {
@@ -85,7 +91,7 @@ async function findFile({ options }: ImportRun, source: Source) {
   throw usageError("An earlier import has stopped this Restate. Name its file with --file");
 }
 
-function requireMovable({ options }: ImportRun, { obstacles, losses }: Findings): void {
+function requireMovable({ options }: ImportRun, { obstacles, losses }: ImportFindings): void {
   const open = [...obstacles, ...(options.acceptLosses ? [] : losses)];
   if (open.length === 0) return;
   const advice =
@@ -96,13 +102,13 @@ function requireMovable({ options }: ImportRun, { obstacles, losses }: Findings)
 }
 
 /** Pauses the cluster and fills its registry, while Restate is still running normally. */
-async function prepare(move: Move, steps: readonly Step[]): Promise<void> {
+async function prepare(move: ImportContext, steps: readonly RegistryRequest[]): Promise<void> {
   move.run.note("Pausing the cluster, and registering the deployments");
   await advance(move, { stage: "copying" });
   for (const { path, ...request } of steps) await move.run.client.call(path, request);
 }
 
-async function transfer(given: Move & { ingress: Source }, standIn: StandIn) {
+async function transfer(given: ImportContext & { ingress: RestateClient }, standIn: StandInServer) {
   const { run, source } = given;
   const { file, interrupted } = await stop(given, standIn);
   const move = { ...given, file };
@@ -124,7 +130,7 @@ async function transfer(given: Move & { ingress: Source }, standIn: StandIn) {
   return { compared, sampled, interrupted };
 }
 
-async function stop({ run, source, file: planned }: Move, standIn: StandIn) {
+async function stop({ run, source, file: planned }: ImportContext, standIn: StandInServer) {
   const path = run.options.file;
   // Read the paused invocations again, since the user may have taken long to confirm.
   const { pausedInvocations } = planned.hasChangedSource ? planned : await describeSource(source);
@@ -139,7 +145,7 @@ async function stop({ run, source, file: planned }: Move, standIn: StandIn) {
   return { file: writeImportFile(path, { stoppedAt, ...file }), interrupted };
 }
 
-async function undo(move: Move): Promise<ExitCode> {
+async function undo(move: ImportContext): Promise<ExitCode> {
   const { run, source, file } = move;
   const text = `Restate at ${source.url} will work again, and this cluster can never be resumed`;
   if (!(await run.agreeTo({ undo: file.id }, () => text, "Undo the import?"))) return 0;
@@ -153,7 +159,7 @@ async function undo(move: Move): Promise<ExitCode> {
     throw new OperatorError("IMPORT_REFUSED", text, { advice });
   });
   if (file.hasChangedSource) await restartSource(move);
-  const { losses } = await checkRows(source, [KILLED]);
+  const { losses } = await checkRows(source, [KILLED_INVOCATIONS_CHECK]);
   rmSync(run.options.file);
   run.terminal.status("");
   const lines = [...losses, "Restate works again. Another import needs an empty cluster"];
@@ -161,8 +167,10 @@ async function undo(move: Move): Promise<ExitCode> {
   return 0;
 }
 
-function advance({ run, file }: Move, body: Omit<ImportProgress, "id">): Promise<void> {
-  return persist(run, () => run.client.call(`${IMPORT_PATH}/${file.id}`, { method: "PUT", body }));
+function advance({ run, file }: ImportContext, body: Omit<ImportProgress, "id">): Promise<void> {
+  return withRetries(run, () =>
+    run.client.call(`${IMPORT_PATH}/${file.id}`, { method: "PUT", body }),
+  );
 }
 
 function printPlan(run: ImportRun, plan: Awaited<ReturnType<typeof planImport>>["plan"]): string {

@@ -11,14 +11,14 @@ import {
 } from "#core/model/index";
 import { readNotificationHead } from "#core/state-machine/index";
 import { isResolved } from "#core/state-machine/resolve-future";
-import { isOneOf } from "../admin/sql-text.ts";
+import { sqlOneOf } from "../admin/sql-text.ts";
 import { parseTimeoutMs } from "../operator/operator-values.ts";
-import { Columns } from "./columns.ts";
-import { futureIn } from "./hold.ts";
+import { ColumnReader } from "./columns.ts";
+import { parseFuture } from "./hold.ts";
 import type { ImportRun } from "./import-command.ts";
 import { openCommands, withJournals } from "./journals.ts";
-import { counted, listed } from "./progress.ts";
-import type { Source } from "./source.ts";
+import { formatCount, formatList } from "./progress.ts";
+import type { RestateClient } from "./source.ts";
 import type { StatusRow } from "./status-row.ts";
 
 /**
@@ -40,7 +40,7 @@ interface RunningRow extends Pick<StatusRow, "id" | "journal_size"> {
   readonly future?: string;
 }
 
-export interface Attempt {
+export interface RestateAttempt {
   readonly id: string;
   readonly target: string;
   readonly journalSize: number;
@@ -52,8 +52,8 @@ export interface Attempt {
   readonly callees: readonly string[];
 }
 
-export async function readAttempts(source: Source): Promise<readonly Attempt[]> {
-  const attempts: Attempt[] = [];
+export async function readAttempts(source: RestateClient): Promise<readonly RestateAttempt[]> {
+  const attempts: RestateAttempt[] = [];
   const query = `SELECT id, target, journal_size, pinned_service_protocol_version AS protocol,
     last_awaiting_on_future_json AS future FROM sys_invocation WHERE status = 'running'`;
   await source.eachPage<RunningRow>(query, (page) =>
@@ -64,7 +64,7 @@ export async function readAttempts(source: Source): Promise<readonly Attempt[]> 
   return attempts;
 }
 
-export function attemptOf(row: RunningRow, journal: readonly JournalEntry[]): Attempt {
+export function attemptOf(row: RunningRow, journal: readonly JournalEntry[]): RestateAttempt {
   const { id, target, protocol = REPORTS_FUTURE } = row;
   const heads = journal.flatMap(({ type, body }) =>
     isNotificationType(type) ? readNotificationHead(body) : [],
@@ -75,7 +75,7 @@ export function attemptOf(row: RunningRow, journal: readonly JournalEntry[]): At
     .find(({ completionId }) => !results.has(completionId));
   const open = [...openCommands(id, journal)];
   // Restate still shows the last future after it has resolved.
-  const future = futureIn(row.future);
+  const future = parseFuture(row.future);
   const waits =
     protocol >= REPORTS_FUTURE
       ? future !== undefined && !isResolved(future, results)
@@ -113,7 +113,7 @@ function readStep(body: Uint8Array) {
   return step;
 }
 
-export function describeAttempt({ id, target, work }: Attempt): string {
+export function describeAttempt({ id, target, work }: RestateAttempt): string {
   return `${id} (${target}) ${work ?? "waits, but may wake at any moment"}`;
 }
 
@@ -125,18 +125,18 @@ export function describeAttempt({ id, target, work }: Attempt): string {
  * interrupt a step that has just begun. So this class pauses an attempt only if no known timer or
  * callee is about to wake it, and checks afterwards that nothing did.
  */
-export class Drain {
+export class AttemptDrainer {
   /** Descriptions of the attempts whose step may run again on Stet. */
   readonly interrupted: string[] = [];
   /** The attempts that the last round left running. */
-  left: readonly Attempt[] = [];
+  left: readonly RestateAttempt[] = [];
   readonly #run: ImportRun;
-  readonly #source: Source;
+  readonly #source: RestateClient;
   readonly #startedAtMs: number;
   #previous: ReadonlySet<string> = new Set();
   #namedAtMs = -Infinity;
 
-  constructor(run: ImportRun, source: Source) {
+  constructor(run: ImportRun, source: RestateClient) {
     this.#run = run;
     this.#source = source;
     this.#startedAtMs = run.environment.monotonicMs();
@@ -155,7 +155,7 @@ export class Drain {
     // The result of a callee that has just ended may still be on its way.
     const isBusy = (id: string) => present.has(id) || previous.has(id);
     const idle = lasting.filter(({ work, callees }) => mayCut && !work && !callees.some(isBusy));
-    const cut = new Set<Attempt>();
+    const cut = new Set<RestateAttempt>();
     for (let from = 0; from < idle.length; from += PAUSES_MAX)
       for (const each of await this.#cutOff(idle.slice(from, from + PAUSES_MAX))) cut.add(each);
     this.left = lasting.filter((each) => !cut.has(each));
@@ -163,15 +163,15 @@ export class Drain {
     else if (this.left.some(({ work }) => work) || elapsedMs > GRACE_MS) this.#nameLeft(elapsedMs);
   }
 
-  async #cutOff(attempts: readonly Attempt[]): Promise<readonly Attempt[]> {
+  async #cutOff(attempts: readonly RestateAttempt[]): Promise<readonly RestateAttempt[]> {
     const { monotonicMs } = this.#run.environment;
-    const askedAtMs = monotonicMs();
-    const before = await this.#look(attempts);
-    const marginMs = MARGIN.baseMs + MARGIN.roundTrips * (monotonicMs() - askedAtMs);
+    const queriedAtMs = monotonicMs();
+    const before = await this.#readJournalSizes(attempts);
+    const marginMs = MARGIN.baseMs + MARGIN.roundTrips * (monotonicMs() - queriedAtMs);
     const safe = attempts.filter(({ id, journalSize, wakesAtMs }) => {
       const row = before.get(id);
       if (row?.journal_size !== journalSize) return false;
-      return wakesAtMs > new Columns(id, row).timeMs("now") + marginMs;
+      return wakesAtMs > new ColumnReader(id, row).timeMs("now") + marginMs;
     });
     await this.#pause(safe);
     return safe;
@@ -183,24 +183,24 @@ export class Drain {
   }
 
   /** Pauses the attempts, and reports any waiting attempt that woke up just before its pause. */
-  async #pause(attempts: readonly Attempt[]): Promise<void> {
+  async #pause(attempts: readonly RestateAttempt[]): Promise<void> {
     await this.#source.operate(
       "pause",
       attempts.map(({ id }) => id),
     );
     const waiting = attempts.filter(({ work }) => !work);
-    const after = await this.#look(waiting);
+    const after = await this.#readJournalSizes(waiting);
     for (const attempt of waiting) {
       if (after.get(attempt.id)?.journal_size !== attempt.journalSize)
         this.#report({ ...attempt, work: "woke up just then" });
     }
   }
 
-  async #look(attempts: readonly Attempt[]) {
+  async #readJournalSizes(attempts: readonly RestateAttempt[]) {
     type Row = { id: string; journal_size?: number; now: string };
     const ids = attempts.map(({ id }) => id);
     const query = `SELECT id, journal_size, now() AS now FROM sys_invocation_status
-      WHERE ${isOneOf("id", ids)}`;
+      WHERE ${sqlOneOf("id", ids)}`;
     const rows = ids.length === 0 ? [] : await this.#source.rows<Row>(query);
     return new Map(rows.map((row) => [row.id, row]));
   }
@@ -208,7 +208,7 @@ export class Drain {
   /**
    * Reports an interrupted attempt immediately, since the command may fail before its final report.
    */
-  #report(attempt: Attempt): void {
+  #report(attempt: RestateAttempt): void {
     this.interrupted.push(describeAttempt(attempt));
     this.#run.terminal.status("");
     this.#run.note(`Cut off, and its step may run again: ${describeAttempt(attempt)}`);
@@ -222,14 +222,14 @@ export class Drain {
     this.#run.terminal.status("");
     this.#run.note(
       `Restate refuses calls while the import waits up to ${rest} for ` +
-        `${counted(this.left.length, "attempt")}: ${describeAttempts(this.left)}`,
+        `${formatCount(this.left.length, "attempt")}: ${describeAttempts(this.left)}`,
     );
   }
 }
 
 /** Lists attempts for a message, working attempts first. */
-export function describeAttempts(attempts: readonly Attempt[]): string {
-  return listed(
+export function describeAttempts(attempts: readonly RestateAttempt[]): string {
+  return formatList(
     attempts.toSorted((a, b) => Number(!a.work) - Number(!b.work)).map(describeAttempt),
   );
 }

@@ -2,10 +2,10 @@ import { AdminClient, type AdminRequest } from "../admin/admin-client.ts";
 import { EXIT_FORBIDDEN, OperatorError } from "../operator/operator-error.ts";
 import { parseTimeoutMs } from "../operator/operator-values.ts";
 import type { ImportRun } from "./import-command.ts";
-import { PAGE_ROWS_MAX, persist, Tables } from "./tables.ts";
+import { PAGE_ROWS_MAX, SqlClient, withRetries } from "./tables.ts";
 
 /** Client for the Restate server that is being imported. */
-export class Source extends Tables {
+export class RestateClient extends SqlClient {
   readonly url: string;
   readonly #run: ImportRun;
   readonly #client: AdminClient;
@@ -26,7 +26,7 @@ export class Source extends Tables {
       token: isNamed ? token : undefined,
       connectTimeoutMs: parseTimeoutMs(options.connectTimeout),
       timeoutMs: parseTimeoutMs(options.requestTimeout),
-      trustsAnyone: options.insecureSkipTlsVerify === true,
+      skipsTlsVerify: options.insecureSkipTlsVerify === true,
       ...(options.verbose && { onAnswer: (line) => run.note(`Restate: ${line}`) }),
     });
     this.url = this.#client.shownUrl.replace(/\/+$/, "");
@@ -45,7 +45,7 @@ export class Source extends Tables {
     for (let from = 0; from < ids.length; from += PAGE_ROWS_MAX) {
       const body = { invocation_ids: ids.slice(from, from + PAGE_ROWS_MAX) };
       const path = `/internal/invocations_batch_operations/${verb}`;
-      await persist(this.#run, () => this.call(path, { method: "POST", body }));
+      await withRetries(this.#run, () => this.call(path, { method: "POST", body }));
     }
   }
 }

@@ -28,7 +28,7 @@ const signalCodec = message<{ name: string }>({ name: field(3, string) });
  * reads the random seed of each attempt, which Restate reveals nowhere else, and suspends the
  * invocation.
  */
-export class StandIn {
+export class StandInServer {
   /**
    * Invocations that were resumed and have not arrived here yet, each with the future it had been
    * waiting for.
@@ -54,14 +54,14 @@ export class StandIn {
     );
   }
 
-  static async open({ from, listen, advertise }: ImportRun["options"]): Promise<StandIn> {
+  static async open({ from, listen, advertise }: ImportRun["options"]): Promise<StandInServer> {
     const [, host, port = 0] = /^\[?(.+?)\]?:(\d{1,5})$/.exec(listen ?? "") ?? [];
     if (listen !== undefined && host === undefined)
       throw usageError(`"${listen}" is no address: --listen takes one such as 0.0.0.0:9099`);
     if (advertise !== undefined && !/^https?:$/.test(URL.parse(advertise)?.protocol ?? ""))
       throw usageError(`"${advertise}" is no URL: --advertise takes one such as http://host:9099`);
     const isOpen = host === undefined || host === "0.0.0.0" || host === "::";
-    const standIn = new StandIn();
+    const standIn = new StandInServer();
     try {
       const own = isOpen ? await addressToward(from) : host;
       const server = standIn.#server.listen({ host: host ?? own, port: +port, backlog: 65_535 });

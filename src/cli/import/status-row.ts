@@ -9,7 +9,7 @@ import type {
 } from "#core/model/index";
 import type { ImportedInvocation } from "#core/state-machine/imported-rows";
 import { invocationIdOf } from "#runtime/calls/call-subject";
-import { Columns } from "./columns.ts";
+import { ColumnReader } from "./columns.ts";
 import type { ImportFile } from "./import-file.ts";
 
 const STATUSES = ["scheduled", "inboxed", "invoked", "suspended", "paused", "completed"] as const;
@@ -65,7 +65,7 @@ export function invocationOf(
   file: ImportFile,
   needsLock?: boolean,
 ): Omit<ImportedInvocation, "entries" | "stage"> {
-  const columns = new Columns(row.id, row);
+  const columns = new ColumnReader(row.id, row);
   const status = columns.oneOf("status", STATUSES);
   const hasTime = status === "scheduled" || (row.scheduled_at ?? row.scheduled_start_at);
   const metadata = {
@@ -99,14 +99,14 @@ export function invocationOf(
  * @throws UnreadableValue
  */
 export function endOf(row: StatusRow): { atMs: number; failure: Failure | undefined } {
-  const columns = new Columns(row.id, row);
+  const columns = new ColumnReader(row.id, row);
   const hasFailed = columns.oneOf("completion_result", ["success", "failure"]) === "failure";
   const failure = hasFailed ? columns.failure("completion_failure") : undefined;
   return { atMs: columns.timeMs("completed_at"), failure };
 }
 
 function targetOf(row: StatusRow, file: ImportFile, needsLock?: boolean): InvocationTarget {
-  const columns = new Columns(row.id, row);
+  const columns = new ColumnReader(row.id, row);
   const type = columns.oneOf("target_service_ty", SERVICE_TYPES);
   const [service, scope] = [columns.get("target_service_name"), row.scope];
   const key = type === "service" ? undefined : columns.get("target_service_key");
@@ -132,7 +132,7 @@ function isShared(named: Named, file: ImportFile): boolean {
 }
 
 function callerOf(row: StatusRow, file: ImportFile): InvokedBy {
-  const columns = new Columns(row.id, row);
+  const columns = new ColumnReader(row.id, row);
   const kind = columns.oneOf("invoked_by", CALLERS);
   if (kind === "ingress") return { kind };
   if (kind === "subscription")

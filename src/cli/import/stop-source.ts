@@ -6,22 +6,22 @@ import { urlPath } from "#base/url-path";
 import type { ServiceList } from "#core/api-types/registry";
 import { OperatorError } from "../operator/operator-error.ts";
 import { parseTimeoutMs } from "../operator/operator-values.ts";
-import { futureIn, IS_HELD } from "./hold.ts";
+import { IS_HELD, parseFuture } from "./hold.ts";
 import type { ImportRun } from "./import-command.ts";
 import { addressOf, type ImportFile, listDeployments, listSubscriptions } from "./import-file.ts";
-import { counted, Progress } from "./progress.ts";
-import { Drain, describeAttempts } from "./running-attempts.ts";
-import type { Source } from "./source.ts";
-import { STAND_IN_PATH, type StandIn } from "./stand-in.ts";
-import { persist } from "./tables.ts";
+import { formatCount, StepProgress } from "./progress.ts";
+import { AttemptDrainer, describeAttempts } from "./running-attempts.ts";
+import type { RestateClient } from "./source.ts";
+import { STAND_IN_PATH, type StandInServer } from "./stand-in.ts";
+import { withRetries } from "./tables.ts";
 
 /**
  * The context that all steps of an import share: the command, the Restate server and the import
  * file.
  */
-export interface Move {
+export interface ImportContext {
   readonly run: ImportRun;
-  readonly source: Source;
+  readonly source: RestateClient;
   readonly file: ImportFile;
 }
 
@@ -33,7 +33,7 @@ const ARRIVAL_POLL_MS = 20;
 const FUTURE_JSON_MAX = 4_096;
 const REQUESTS_MAX = 16;
 
-const LOOSE = `status NOT IN ('completed', 'pending', 'scheduled') AND NOT (${IS_HELD})`;
+const NOT_HELD = `status NOT IN ('completed', 'pending', 'scheduled') AND NOT (${IS_HELD})`;
 const OPEN_QUEUES = "num_inbox > 0 AND NOT queue_is_paused";
 /**
  * Hashes the name of a state value, to detect removed names. A repeated import overwrites values,
@@ -42,7 +42,7 @@ const OPEN_QUEUES = "num_inbox > 0 AND NOT queue_is_paused";
 const NAME_HASH = `CAST(translate(left(md5(concat_ws('/', scope, service_name, service_key, key)),
   12), 'abcdef', '012345') AS BIGINT)`;
 
-interface LooseRow {
+interface UnheldRow {
   readonly id: string;
   readonly status: string;
   readonly future?: string;
@@ -56,10 +56,13 @@ interface LooseRow {
  * that are not held yet, so that they reach the stand-in. Queues are paused once all invocations
  * are held. It finishes when a further round, after a settling time, finds nothing to do.
  */
-export async function stopSource(move: Move, standIn: StandIn): Promise<readonly string[]> {
+export async function stopSource(
+  move: ImportContext,
+  standIn: StandInServer,
+): Promise<readonly string[]> {
   const { run, source, file } = move;
   const { pause, monotonicMs } = run.environment;
-  const progress = new Progress(run, "Bringing Restate to a standstill");
+  const progress = new StepProgress(run, "Bringing Restate to a standstill");
   // Redirect first, since in a repeated run attempts may be failing at the earlier run's address.
   await redirect(move, (deployment) => standIn.addressFor(deployment));
   await setPublic(move, false);
@@ -70,11 +73,11 @@ export async function stopSource(move: Move, standIn: StandIn): Promise<readonly
   await pause(SETTLE_MS);
   const timeoutMs = parseTimeoutMs(run.options.drainTimeout);
   let [giveUpAtMs, mayInterrupt] = [monotonicMs() + timeoutMs, run.options.interrupt === true];
-  const drain = new Drain(run, source);
+  const drain = new AttemptDrainer(run, source);
   for (let quietRounds = 0; ; await pause(quietRounds > 0 ? SETTLE_MS : ROUND_PAUSE_MS)) {
     const isLate = monotonicMs() > giveUpAtMs;
     await drain.round(isLate && mayInterrupt);
-    const round = await holdLoose(move, standIn, progress);
+    const round = await holdRemaining(move, standIn, progress);
     // Pause the queues last, since Restate lets new calls bypass a paused queue.
     const queueCount = round.count > 0 ? 0 : await changeQueues(move, "pause", OPEN_QUEUES);
     if (round.count + queueCount === 0 && quietRounds > 0) return drain.interrupted;
@@ -91,20 +94,20 @@ export async function stopSource(move: Move, standIn: StandIn): Promise<readonly
  * Sends the invocations that are not held yet to the stand-in. In the result, `left` is an
  * invocation that did not arrive there.
  */
-async function holdLoose(move: Move, standIn: StandIn, progress: Progress) {
+async function holdRemaining(move: ImportContext, standIn: StandInServer, progress: StepProgress) {
   const { run, source } = move;
   const { expected } = standIn;
   let [count, runningCount] = [0, 0];
-  let left: LooseRow | undefined;
+  let left: UnheldRow | undefined;
   const columns = "id, status, suspended_waiting_future_json AS future";
-  const query = `SELECT ${columns} FROM sys_invocation WHERE ${LOOSE}`;
-  await source.eachPage<LooseRow>(query, async (rows) => {
+  const query = `SELECT ${columns} FROM sys_invocation WHERE ${NOT_HELD}`;
+  await source.eachPage<UnheldRow>(query, async (rows) => {
     const running = rows.filter(({ status }) => status === "running");
     expected.clear();
     for (const { id, status, future } of rows) {
       const isKept = future !== undefined && future.length <= FUTURE_JSON_MAX;
       if (status === "running") continue;
-      expected.set(id, isKept ? futureIn(future) : undefined);
+      expected.set(id, isKept ? parseFuture(future) : undefined);
     }
     await source.operate("resume", [...expected.keys()]);
     for (let idleMs = 0; expected.size > 0 && idleMs < SETTLE_MS; ) {
@@ -134,13 +137,13 @@ function stillRunning(attempts: string): OperatorError {
  * Retention may still remove results and the state of completed workflows, as it will in the new
  * cluster.
  */
-export async function requireStandstill({ source, file }: Move) {
+export async function requireStandstill({ source, file }: ImportContext) {
   const fenced = (await listDeployments(source)).every(({ id, uri }) => {
     const known = file.deployments.find((each) => each.id === id);
     return known !== undefined && (!known.isNeeded || uri?.includes(STAND_IN_PATH));
   });
   const isClosed = fenced && (await listSubscriptions(source)).length === 0;
-  if (!isClosed || (await source.count(`sys_invocation WHERE ${LOOSE}`)) > 0) {
+  if (!isClosed || (await source.count(`sys_invocation WHERE ${NOT_HELD}`)) > 0) {
     const what = isClosed ? "an invocation was resumed" : "a deployment or subscription was added";
     const advice = "Stop all that uses Restate, and repeat the command";
     throw new OperatorError("IMPORT_REFUSED", `Restate does not stand still: ${what}`, { advice });
@@ -151,14 +154,14 @@ export async function requireStandstill({ source, file }: Move) {
     WHERE service_name IN (${objects})`,
   );
   const unfinished = await source.count("sys_invocation_status WHERE status <> 'completed'");
-  const state = `${counted(values.get("n"), "value")} of objects (checksum ${values.get("names")})`;
-  return { unfinished, text: `${counted(unfinished, "unfinished invocation")} and ${state}` };
+  const state = `${formatCount(values.get("n"), "value")} of objects (checksum ${values.get("names")})`;
+  return { unfinished, text: `${formatCount(unfinished, "unfinished invocation")} and ${state}` };
 }
 
 /** Undoes the import's changes, so that Restate runs as it did before. */
-export async function restartSource(move: Move): Promise<void> {
+export async function restartSource(move: ImportContext): Promise<void> {
   const { run, source, file } = move;
-  const progress = new Progress(run, "Letting Restate work again");
+  const progress = new StepProgress(run, "Letting Restate work again");
   await source.operate("pause", file.pausedInvocations);
   await redirect(move, addressOf);
   await run.environment.pause(SETTLE_MS);
@@ -182,11 +185,14 @@ export async function restartSource(move: Move): Promise<void> {
   }
   const heldCount = await source.count(`sys_invocation_status WHERE ${IS_HELD}`);
   if (heldCount === 0) return;
-  const text = `Restate has not resumed ${counted(heldCount, "invocation")}`;
+  const text = `Restate has not resumed ${formatCount(heldCount, "invocation")}`;
   throw new OperatorError("IMPORT_REFUSED", text, { advice: "Repeat the command" });
 }
 
-async function redirect({ source, file }: Move, to: (of: ImportFile["deployments"][0]) => object) {
+async function redirect(
+  { source, file }: ImportContext,
+  to: (of: ImportFile["deployments"][0]) => object,
+) {
   const present = idsOf(await listDeployments(source));
   for (const deployment of file.deployments) {
     if (!deployment.isNeeded || !present.includes(deployment.id)) continue;
@@ -197,7 +203,7 @@ async function redirect({ source, file }: Move, to: (of: ImportFile["deployments
   }
 }
 
-async function setPublic({ source, file }: Move, isPublic: boolean): Promise<void> {
+async function setPublic({ source, file }: ImportContext, isPublic: boolean): Promise<void> {
   for (const { name } of file.services.filter((service) => service.public))
     await source.call(urlPath`/services/${name}`, { method: "PATCH", body: { public: isPublic } });
 }
@@ -206,7 +212,7 @@ async function setPublic({ source, file }: Move, isPublic: boolean): Promise<voi
  * Lists the handlers that are still public. A handler that its code declares public stays public in
  * a private service.
  */
-export async function listPublicHandlers(source: Source): Promise<readonly string[]> {
+export async function listPublicHandlers(source: RestateClient): Promise<readonly string[]> {
   const { services } = await source.call<ServiceList>("/services");
   return services.flatMap(({ name, handlers }) =>
     handlers.filter((handler) => handler.public).map((handler) => `${name}/${handler.name}`),
@@ -217,7 +223,7 @@ export async function listPublicHandlers(source: Source): Promise<readonly strin
  * Pauses or resumes the matching queues, except those that an operator had paused. Returns how many
  * it changed.
  */
-async function changeQueues({ run, source, file }: Move, verb: string, condition: string) {
+async function changeQueues({ run, source, file }: ImportContext, verb: string, condition: string) {
   const kept = new Set(idsOf(file.pausedQueues));
   let count = 0;
   const query = `SELECT id FROM sys_vqueue_meta WHERE ${condition}`;
@@ -225,7 +231,7 @@ async function changeQueues({ run, source, file }: Move, verb: string, condition
     const ids = idsOf(rows).filter((id) => !kept.has(id));
     count += ids.length;
     await forEachLimited(ids, REQUESTS_MAX, (id) =>
-      persist(run, () => source.call(urlPath`/vqueues/${id}/${verb}`, { method: "POST" })),
+      withRetries(run, () => source.call(urlPath`/vqueues/${id}/${verb}`, { method: "POST" })),
     );
   });
   return count;

@@ -13,7 +13,7 @@ import {
   OperatorError,
   usageError,
 } from "../operator/operator-error.ts";
-import { Columns } from "./columns.ts";
+import { ColumnReader } from "./columns.ts";
 import type { ImportRun } from "./import-command.ts";
 
 /** Rows per page. Restate accepts at most 1,000 IDs in a batch. */
@@ -30,7 +30,7 @@ const RETRIES_MAX = 16;
 type Call = (path: string, request: AdminRequest) => Promise<unknown>;
 
 /** Runs SQL queries on one server, either Restate or the cluster, with streaming and retries. */
-export class Tables {
+export class SqlClient {
   readonly #run: ImportRun;
   readonly #call: Call;
 
@@ -51,9 +51,9 @@ export class Tables {
   }
 
   /** Runs a query that returns exactly one row. */
-  async one<Row extends object>(query: string): Promise<Columns<Row>> {
+  async one<Row extends object>(query: string): Promise<ColumnReader<Row>> {
     const [row] = await this.rows<Row>(query);
-    return new Columns(`"${query}"`, row ?? ({} as Row));
+    return new ColumnReader(`"${query}"`, row ?? ({} as Row));
   }
 
   /**
@@ -72,7 +72,7 @@ export class Tables {
       await this.#query(query, (piece) => pages.add(piece));
       await pages.end();
     };
-    await persist(this.#run, read, () => isRepeatable || !hasBegun);
+    await withRetries(this.#run, read, () => isRepeatable || !hasBegun);
   }
 
   /**
@@ -85,7 +85,7 @@ export class Tables {
     try {
       // Unlink the open file, so that nothing is left behind if the command is killed.
       await rm(path);
-      await persist(this.#run, async () => {
+      await withRetries(this.#run, async () => {
         await file.truncate();
         await this.#query(query, (piece) => file.appendFile(piece).catch(blameFolder));
       });
@@ -104,8 +104,8 @@ export class Tables {
         ownFailure = error;
         throw error;
       });
-    const patience = { timeoutMs: SILENCE_MS_MAX, onPiece: () => undefined };
-    await this.#call("/query", { method: "POST", body: { query }, sink, ...patience }).catch(
+    const timeoutOptions = { timeoutMs: SILENCE_MS_MAX, onPiece: () => undefined };
+    await this.#call("/query", { method: "POST", body: { query }, sink, ...timeoutOptions }).catch(
       (error) => Promise.reject(ownFailure ?? error),
     );
   }
@@ -148,14 +148,14 @@ function blameFolder(error: unknown): never {
 }
 
 /** Retries a request for about a minute while its server is unavailable or overloaded. */
-export async function persist<T>(
+export async function withRetries<T>(
   run: ImportRun,
-  ask: () => Promise<T>,
+  send: () => Promise<T>,
   mayRepeat = () => true,
 ): Promise<T> {
   for (let retries = 0; ; retries++) {
     try {
-      return await ask();
+      return await send();
     } catch (error) {
       const { code, message } = describeFailure(error);
       const isBusy = code === "PARTITION_OVERLOADED" || message.endsWith("Rate limited");

@@ -62,7 +62,7 @@ function findOption(command: Command, flag: string): Option | undefined {
  * The oldest top-level commands. They win when a prefix is ambiguous, so that existing
  * abbreviations keep working.
  */
-const FIRST_COMMANDS: ReadonlySet<string> = new Set([
+const OLDEST_COMMANDS: ReadonlySet<string> = new Set([
   "server",
   "cluster",
   "nodes",
@@ -77,7 +77,7 @@ const FIRST_COMMANDS: ReadonlySet<string> = new Set([
  * Abbreviations that worked in a published version and that newer commands would make ambiguous.
  * The key is the parent command and the abbreviation.
  */
-const KEPT: ReadonlyMap<string, string> = new Map([
+const RESERVED_ABBREVIATIONS: ReadonlyMap<string, string> = new Map([
   ["access r", "revoke"],
   ["stet st", "state"],
   ["stet sc", "schedules"],
@@ -93,13 +93,13 @@ const KEPT: ReadonlyMap<string, string> = new Map([
 function findCommand(parent: Command, word: string, next = "-"): Command | undefined {
   const { commands } = parent;
   const namesOf = (command: Command) => [command.name(), ...command.aliases()];
-  const name = KEPT.get(`${parent.name()} ${word}`) ?? word;
+  const name = RESERVED_ABBREVIATIONS.get(`${parent.name()} ${word}`) ?? word;
   const exact = commands.find((command) => namesOf(command).includes(name));
   if (exact !== undefined) return exact;
   const similar = commands.filter(
     (command) => takes(command, next) && namesOf(command).some((each) => each.startsWith(word)),
   );
-  const first = similar.filter((command) => FIRST_COMMANDS.has(command.name()));
+  const first = similar.filter((command) => OLDEST_COMMANDS.has(command.name()));
   const found = parent.parent === null && first.length > 0 ? first : similar;
   if (found.length < 2) return found[0];
   const names = found.map((command) => command.name()).join(", ");

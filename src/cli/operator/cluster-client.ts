@@ -1,9 +1,14 @@
 import { urlPath } from "#base/url-path";
 import type { NodeReply, OperatorReplies, StatusReply } from "#cluster";
-import { ADMIN, type Place } from "../admin/admin-address.ts";
+import { ADMIN_TARGET, type OperatorTarget } from "../admin/admin-address.ts";
 import type { AdminClient, AdminRequest } from "../admin/admin-client.ts";
 import { findNodePort, readOlderStatus } from "./older-admin.ts";
-import { EXIT_FORBIDDEN, EXIT_NOT_FOUND, OperatorError, reasonOf } from "./operator-error.ts";
+import {
+  connectionFailureReason,
+  EXIT_FORBIDDEN,
+  EXIT_NOT_FOUND,
+  OperatorError,
+} from "./operator-error.ts";
 
 /** The part of the node transport that tools use: calls to a node by its address. */
 export interface OperatorCalls {
@@ -18,7 +23,7 @@ export interface OperatorCalls {
 /** The endpoints that a `ClusterClient` tries, and its timeouts. */
 export interface ClusterClientOptions {
   /** The client tries these endpoints in order. */
-  readonly places: readonly Place[];
+  readonly endpoints: readonly OperatorTarget[];
   readonly connectTimeoutMs: number;
   readonly timeoutMs: number;
   /** Returns the client of the admin API, for use when that API is one of the endpoints. */
@@ -28,8 +33,8 @@ export interface ClusterClientOptions {
 }
 
 /** The endpoint that responded, and whether its node is a member of a cluster. */
-interface Found {
-  readonly place: Place;
+interface FoundEndpoint {
+  readonly endpoint: OperatorTarget;
   readonly isMember: boolean;
 }
 
@@ -58,7 +63,7 @@ export class ClusterClient {
   readonly #configure: () => ClusterClientOptions;
   #options: ClusterClientOptions | undefined;
   #calls: Promise<OperatorCalls> | undefined;
-  #found: Promise<Found> | undefined;
+  #found: Promise<FoundEndpoint> | undefined;
   /** The node port that is used instead of the admin API of a node that is not upgraded yet. */
   #nodePort: Promise<string> | undefined;
 
@@ -74,8 +79,8 @@ export class ClusterClient {
    * @throws OperatorError `UNREACHABLE`
    */
   async findWaiting(): Promise<string | undefined> {
-    const { place, isMember } = await this.#find();
-    return isMember ? undefined : String(place);
+    const { endpoint, isMember } = await this.#find();
+    return isMember ? undefined : String(endpoint);
   }
 
   /**
@@ -86,19 +91,20 @@ export class ClusterClient {
   call<S extends keyof OperatorReplies>(service: S, request?: object): Promise<OperatorReplies[S]>;
   call<T>(service: string, request?: object, node?: NodeReply): Promise<T>;
   async call(service: string, request: object = {}, node?: NodeReply): Promise<unknown> {
-    const { place, isMember } = await this.#find();
+    const { endpoint, isMember } = await this.#find();
     if (!isMember && service !== PROVISION) {
-      const text = `The node at ${String(place)} belongs to no cluster yet`;
+      const text = `The node at ${String(endpoint)} belongs to no cluster yet`;
       throw new OperatorError("NOT_PROVISIONED", text);
     }
     const { timeoutMs } = this.#opened();
     try {
-      if (place === ADMIN) return await this.#askAnyAdmin(service, request, node);
-      return await this.#askNode(node?.address ?? place, service, { request, timeoutMs });
+      if (endpoint === ADMIN_TARGET) return await this.#callAdminOrNodePort(service, request, node);
+      return await this.#callNode(node?.address ?? endpoint, service, { request, timeoutMs });
     } catch (error) {
       const { code } = error as Partial<OperatorError>;
       if (code !== "SERVICE_UNKNOWN" && code !== "NOT_FOUND") throw error;
-      const address = place === ADMIN ? this.#opened().openAdmin().url : (node?.address ?? place);
+      const address =
+        endpoint === ADMIN_TARGET ? this.#opened().openAdmin().url : (node?.address ?? endpoint);
       throw new OperatorError(
         "NOT_SUPPORTED",
         `The node at ${address} does not answer "${service}": it is still starting, or of a ` +
@@ -117,32 +123,37 @@ export class ClusterClient {
     return this.#options;
   }
 
-  #find(): Promise<Found> {
+  #find(): Promise<FoundEndpoint> {
     this.#found ??= this.#search();
     return this.#found;
   }
 
-  async #search(): Promise<Found> {
-    const { places, openAdmin } = this.#opened();
+  async #search(): Promise<FoundEndpoint> {
+    const { endpoints, openAdmin } = this.#opened();
     // With only the admin API there is nothing to probe: its client explains a failure itself.
-    if (places.length === 1 && places[0] === ADMIN) return { place: ADMIN, isMember: true };
+    if (endpoints.length === 1 && endpoints[0] === ADMIN_TARGET)
+      return { endpoint: ADMIN_TARGET, isMember: true };
     const failures: string[] = [];
-    let waiting: Found | undefined;
-    let busy: Found | undefined;
-    for (const place of places) {
+    let waiting: FoundEndpoint | undefined;
+    let busy: FoundEndpoint | undefined;
+    for (const endpoint of endpoints) {
       // A node without a cluster has no admin API yet.
-      if (place === ADMIN && waiting !== undefined) break;
+      if (endpoint === ADMIN_TARGET && waiting !== undefined) break;
       try {
-        const isMember = await (place === ADMIN ? this.#probeAdmin() : this.#probeNode(place));
-        if (isMember) return { place, isMember };
-        waiting ??= { place, isMember };
+        const isMember = await (endpoint === ADMIN_TARGET
+          ? this.#probeAdmin()
+          : this.#probeNode(endpoint));
+        if (isMember) return { endpoint, isMember };
+        waiting ??= { endpoint, isMember };
       } catch (error) {
         // Trying another port would bypass this refusal.
         if ((error as OperatorError).exitCode === EXIT_FORBIDDEN) throw error;
-        if (place === ADMIN && (error as OperatorError).code === "CALL_TIMED_OUT") {
-          busy = { place, isMember: true };
+        if (endpoint === ADMIN_TARGET && (error as OperatorError).code === "CALL_TIMED_OUT") {
+          busy = { endpoint, isMember: true };
         }
-        failures.push(`${place === ADMIN ? openAdmin().url : place}: ${reasonOf(error)}`);
+        failures.push(
+          `${endpoint === ADMIN_TARGET ? openAdmin().url : endpoint}: ${connectionFailureReason(error)}`,
+        );
       }
     }
     const found = waiting ?? busy;
@@ -152,7 +163,7 @@ export class ClusterClient {
 
   async #probeAdmin(): Promise<true> {
     const timeoutMs = Math.min(this.#opened().connectTimeoutMs, ADMIN_PROBE_MS);
-    await this.#askAdmin(CHEAP_SERVICE, { body: { prefix: "nodes" }, timeoutMs });
+    await this.#callAdmin(CHEAP_SERVICE, { body: { prefix: "nodes" }, timeoutMs });
     return true;
   }
 
@@ -161,7 +172,7 @@ export class ClusterClient {
     const request = { isDryRun: true };
     const { connectTimeoutMs: timeoutMs } = this.#opened();
     try {
-      await this.#askNode(address, PROVISION, { request, timeoutMs });
+      await this.#callNode(address, PROVISION, { request, timeoutMs });
       return false;
     } catch (error) {
       const { code } = error as { readonly code?: string };
@@ -176,10 +187,10 @@ export class ClusterClient {
    * Calls the admin API, and falls back to a node port if the API is too old to have operator
    * services.
    */
-  async #askAnyAdmin(service: string, request: object, node?: NodeReply): Promise<unknown> {
+  async #callAdminOrNodePort(service: string, request: object, node?: NodeReply): Promise<unknown> {
     const { openAdmin, timeoutMs } = this.#opened();
     try {
-      return await this.#askAdmin(service, { body: request, query: { node: node?.nodeId } });
+      return await this.#callAdmin(service, { body: request, query: { node: node?.nodeId } });
     } catch (error) {
       // If the admin API does have operator services, the error is the service's real response.
       const isOlder = isNotFound(error) && (await this.#probeAdmin().then(() => false, isNotFound));
@@ -188,18 +199,18 @@ export class ClusterClient {
     // Read the status from the admin API if possible: the node port may be unreachable from here.
     const status = service === STATUS ? await readOlderStatus(openAdmin()) : undefined;
     if (status !== undefined) return status;
-    const ask = (address: string) => this.#askNode(address, STATUS, { request: {}, timeoutMs });
+    const ask = (address: string) => this.#callNode(address, STATUS, { request: {}, timeoutMs });
     this.#nodePort ??= findNodePort(openAdmin(), (address) => ask(address) as Promise<StatusReply>);
     const address = await this.#nodePort;
-    return await this.#askNode(node?.address ?? address, service, { request, timeoutMs });
+    return await this.#callNode(node?.address ?? address, service, { request, timeoutMs });
   }
 
-  #askAdmin(service: string, request: AdminRequest): Promise<unknown> {
+  #callAdmin(service: string, request: AdminRequest): Promise<unknown> {
     const { openAdmin } = this.#opened();
     return openAdmin().call(urlPath`/stet/cluster/${service}`, { method: "POST", ...request });
   }
 
-  async #askNode(
+  async #callNode(
     address: string,
     service: string,
     { request, timeoutMs }: { readonly request: object; readonly timeoutMs: number },

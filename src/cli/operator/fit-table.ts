@@ -5,7 +5,7 @@ const TEXT_WIDTH_MIN = 24;
 /** Words longer than this may be split. Ids are shorter, so they stay whole. */
 const WORD_WIDTH_MAX = 44;
 /** The text of an empty cell. */
-export const NOTHING = "-";
+export const EMPTY_CELL = "-";
 const INDENT = "    ";
 const PLAIN = /^[ -~]*$/;
 /** Characters that take two columns: East Asian letters and punctuation, and emoji. */
@@ -71,12 +71,12 @@ export function wrap(text: string, width: number): string[] {
 }
 
 /** The preferred width (`most`) and the minimum width (`least`) of a column. */
-export interface Need {
+export interface WidthRange {
   readonly most: number;
   readonly least: number;
 }
 
-export function needOf(texts: readonly string[]): Need {
+export function widthRangeOf(texts: readonly string[]): WidthRange {
   const widest = (all: readonly string[]) =>
     all.reduce((most, it) => Math.max(most, widthOf(it)), 0);
   const most = widest(texts);
@@ -88,10 +88,13 @@ export function needOf(texts: readonly string[]): Need {
  * Narrows the widest columns until all fit, and returns their widths. Returns undefined if they
  * cannot fit.
  */
-export function shareWidth(needs: readonly Need[], room: number): number[] | undefined {
-  for (let cap = room; cap >= 0; cap--) {
+export function shareWidth(
+  needs: readonly WidthRange[],
+  availableWidth: number,
+): number[] | undefined {
+  for (let cap = availableWidth; cap >= 0; cap--) {
     const widths = needs.map(({ most, least }) => Math.max(least, Math.min(most, cap)));
-    if (widths.reduce((sum, width) => sum + width, 0) <= room) return widths;
+    if (widths.reduce((sum, width) => sum + width, 0) <= availableWidth) return widths;
   }
   return undefined;
 }
@@ -110,15 +113,20 @@ interface Table {
 export function fitTable(table: Table, width: number): string {
   const { lines, gap } = table;
   const [, ...rows] = lines;
-  const whole = needsOf(table).reduce((sum, { most }) => sum + most + gap.length, -gap.length);
-  const isUsed = table.isRight.map((_, at) => at === 0 || rows.some((row) => row[at] !== NOTHING));
+  const whole = widthRangesOf(table).reduce(
+    (sum, { most }) => sum + most + gap.length,
+    -gap.length,
+  );
+  const isUsed = table.isRight.map(
+    (_, at) => at === 0 || rows.some((row) => row[at] !== EMPTY_CELL),
+  );
   if (whole <= width || rows.length === 0) return fitColumns(table, width);
   const used = <T>(cells: readonly T[]) => cells.filter((_, at) => isUsed[at]);
   return fitColumns({ lines: lines.map(used), isRight: used(table.isRight), gap }, width);
 }
 
-function needsOf({ lines, isRight }: Table): readonly Need[] {
-  return isRight.map((_, column) => needOf(lines.map((line) => line[column] ?? "")));
+function widthRangesOf({ lines, isRight }: Table): readonly WidthRange[] {
+  return isRight.map((_, column) => widthRangeOf(lines.map((line) => line[column] ?? "")));
 }
 
 /**
@@ -127,10 +135,10 @@ function needsOf({ lines, isRight }: Table): readonly Need[] {
  */
 function fitColumns(table: Table, width: number): string {
   const { lines, isRight, gap } = table;
-  const needs = needsOf(table);
+  const needs = widthRangesOf(table);
   const band = (from: number, to: number, indent: string) => {
-    const room = width - indent.length - gap.length * (to - from - 1);
-    const widths = shareWidth(needs.slice(from, to), room);
+    const availableWidth = width - indent.length - gap.length * (to - from - 1);
+    const widths = shareWidth(needs.slice(from, to), availableWidth);
     return widths && { from, widths, indent };
   };
   for (let cut = needs.length; cut > 0; cut--) {
@@ -140,7 +148,7 @@ function fitColumns(table: Table, width: number): string {
     if (bands.length < tried.length) continue;
     const drawn = lines.flatMap((line) =>
       bands.flatMap(({ from, widths, indent }) => {
-        if (from > 0 && line.slice(from).every((cell) => cell === NOTHING)) return [];
+        if (from > 0 && line.slice(from).every((cell) => cell === EMPTY_CELL)) return [];
         const cells = widths.map((each, at) => wrap(line[from + at] ?? "", each));
         const padded = (row: number) =>
           widths.map((each, at) => pad(cells[at]?.[row] ?? "", each, isRight[from + at]));
@@ -155,7 +163,7 @@ function fitColumns(table: Table, width: number): string {
 
 /** Renders each row as a paragraph, with one line per column. */
 export function printRecords([headers = [], ...rows]: Table["lines"], width: number): string {
-  const left = Math.min(Math.floor(width / 2), needOf(headers).most) + 2;
+  const left = Math.min(Math.floor(width / 2), widthRangeOf(headers).most) + 2;
   const field = (header: string, text: string) => {
     const lines = text.split("\n").flatMap((line) => wrap(line, Math.max(1, width - left)));
     const own = widthOf(header) + 2 > left ? [header] : [];

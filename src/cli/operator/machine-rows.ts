@@ -1,9 +1,9 @@
 import { groupByMachine, hasSharedMachine } from "#core/cluster-status/index";
 import { formatAge } from "./operator-values.ts";
-import { type Cell, renderTable } from "./table.ts";
+import { renderTable, type TableCell } from "./table.ts";
 
 /** The values of a node's table row, which are summed up in the row of its machine. */
-export interface HostFacts {
+export interface NodeRow {
   readonly nodeName: string;
   readonly machine?: string | undefined;
   readonly status: string;
@@ -17,12 +17,12 @@ export interface HostFacts {
  * several nodes.
  */
 export function renderMachines(
-  nodes: readonly HostFacts[],
+  nodes: readonly NodeRow[],
   countHeaders: readonly string[],
 ): string[] {
   const machines = groupByMachine(nodes);
   if (!hasSharedMachine(machines)) return [];
-  const rows = machines.map(({ name, nodes: members }): Cell[] => [
+  const rows = machines.map(({ name, nodes: members }): TableCell[] => [
     name,
     members.length,
     summarize(members.map(({ status }) => status)),
@@ -33,7 +33,7 @@ export function renderMachines(
 }
 
 /** Orders nodes so that those of one machine are adjacent, with the machine's first node on top. */
-export function byMachine<Node extends HostFacts>(nodes: readonly Node[]): readonly Node[] {
+export function byMachine<Node extends NodeRow>(nodes: readonly Node[]): readonly Node[] {
   const machines = groupByMachine(nodes);
   return hasSharedMachine(machines) ? machines.flatMap((machine) => machine.nodes) : nodes;
 }
@@ -53,7 +53,7 @@ function sum(counts: readonly (number | undefined)[]): number | undefined {
   return known.length === 0 ? undefined : known.reduce((total, count) => total + count, 0);
 }
 
-function longest(nodes: readonly HostFacts[]): number | undefined {
+function longest(nodes: readonly NodeRow[]): number | undefined {
   const known = nodes.flatMap(({ uptimeMs }) => uptimeMs ?? []);
   return known.length === 0 ? undefined : Math.max(...known);
 }

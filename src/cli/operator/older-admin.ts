@@ -5,7 +5,7 @@
 import type { StatusReply } from "#cluster";
 import type { ClusterHealth } from "#core/api-types/server";
 import type { AdminClient } from "../admin/admin-client.ts";
-import { OperatorError, reasonOf } from "./operator-error.ts";
+import { connectionFailureReason, OperatorError } from "./operator-error.ts";
 
 const USUAL_ADMIN_PORT = "9070";
 const USUAL_NODE_PORT = "5122";
@@ -32,7 +32,7 @@ export async function findNodePort(
       if (isSame(await askStatus(address))) return address;
       failures.push(`\n  ${address}: belongs to another cluster`);
     } catch (error) {
-      failures.push(`\n  ${address}: ${reasonOf(error)}`);
+      failures.push(`\n  ${address}: ${connectionFailureReason(error)}`);
     }
   }
   throw new OperatorError(

@@ -84,10 +84,10 @@ export function describeFailure(error: unknown): {
 }
 
 /** Returns the reason for a connection failure in plain words. */
-export function reasonOf(error: unknown): string {
+export function connectionFailureReason(error: unknown): string {
   const { message, cause, errors } = error as Partial<AggregateError>;
   const inner = error instanceof OperatorError ? cause : errors?.at(-1);
-  if (inner !== undefined) return reasonOf(inner);
+  if (inner !== undefined) return connectionFailureReason(inner);
   if (message?.includes("ECONNREFUSED")) return "nothing listens there";
   if (/ENOTFOUND|Name resolution failed/.test(message ?? "")) return "there is no such host";
   if (message?.includes("wrong version number")) return "it has no TLS: write http://";

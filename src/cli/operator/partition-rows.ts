@@ -1,7 +1,7 @@
 import type { MemberReply, PartitionReply } from "#cluster";
 import { matchOf, modeOf, statusOf } from "./cluster-facts.ts";
 import { formatNode } from "./operator-values.ts";
-import { type Cell, renderTable } from "./table.ts";
+import { renderTable, type TableCell } from "./table.ts";
 
 /** The sort orders for the table of replicas. */
 export const PARTITION_ORDERS = ["partition", "node", "mode", "status", "lag"] as const;
@@ -58,7 +58,7 @@ function rowOf(partition: PartitionReply, member: MemberReply): Row {
   };
 }
 
-function cellsOf({ partition, member, mode, status, lag }: Row): Cell[] {
+function cellsOf({ partition, member, mode, status, lag }: Row): TableCell[] {
   const { term, applied, commit, firstIndex, lastIndex } = member;
   return [
     partition.partitionId,

@@ -5,7 +5,7 @@ import { formatNodes } from "./operator-values.ts";
 import { renderTable } from "./table.ts";
 
 /** The surviving and the lost replicas of a partition that has lost its majority. */
-export interface Recovery {
+export interface PartitionRecovery {
   readonly partitionId: number;
   /** Nodes that still have a replica; none when everything is lost. */
   readonly survivors: readonly number[];
@@ -21,7 +21,7 @@ export interface Recovery {
 export function planRecoveries(
   partitions: readonly PartitionReply[],
   { nodes, lost }: { readonly nodes: readonly NodeReply[]; readonly lost: readonly number[] },
-): readonly Recovery[] {
+): readonly PartitionRecovery[] {
   const living = lost.filter((id) => nodes.some(({ nodeId, isAlive }) => nodeId === id && isAlive));
   const plan = partitions.map(({ partitionId, replicas, leaving, members }) => {
     // Replicas that are being removed count only if no other survives: they may have all the data.
@@ -55,7 +55,10 @@ export function planRecoveries(
 }
 
 /** Renders the recovery plan, one row per partition. */
-export function renderRecoveries(plan: readonly Recovery[], nodes: readonly NodeReply[]): string {
+export function renderRecoveries(
+  plan: readonly PartitionRecovery[],
+  nodes: readonly NodeReply[],
+): string {
   const table = renderTable(
     ["ID", "LOST ON", "LEFT ON", "THEN"],
     plan.map(({ partitionId, survivors, lost }) => [

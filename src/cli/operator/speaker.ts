@@ -3,7 +3,7 @@ import { describeFailure, type ExitCode, OperatorError, usageError } from "./ope
 import type { Terminal } from "./terminal.ts";
 
 /** Prints a command's result and prompts the user for confirmation. */
-export interface Speaker {
+export interface CommandIo {
   /** Prints the result: for scripts as JSON, for people as text. */
   report(value: unknown, text: string | (() => string)): void;
   /**
@@ -11,16 +11,16 @@ export interface Speaker {
    *
    * @throws OperatorError when the user declines, or there is no terminal for the prompt
    */
-  confirm(question: string, expected?: string): Promise<void>;
+  confirm(prompt: string, expected?: string): Promise<void>;
   /**
    * Like `confirm`, but proceeds if there is no terminal. Commands that did not prompt in earlier
    * versions use this.
    */
-  confirmHere(question: string): Promise<void>;
+  confirmHere(prompt: string): Promise<void>;
 }
 
 /** Options that control a command's output and prompts. */
-export interface Manner {
+export interface CommandIoOptions {
   readonly isJson: boolean;
   /** The user has confirmed in advance, with `--yes`. */
   readonly isAgreed: boolean;
@@ -34,18 +34,18 @@ export interface Manner {
 const EXIT_UNASKED = 3;
 const EXIT_DECLINED = 7;
 
-export function speakerOf(terminal: Terminal, manner: Manner): Speaker {
-  const { isJson, isAgreed, isForOperators } = manner;
-  const confirm = async (question: string, expected?: string): Promise<void> => {
+export function createCommandIo(terminal: Terminal, options: CommandIoOptions): CommandIo {
+  const { isJson, isAgreed, isForOperators } = options;
+  const confirm = async (prompt: string, expected?: string): Promise<void> => {
     if (isAgreed) return;
     if (!terminal.isInteractive) {
-      const text = `${question}\nThere is no terminal to ask on: add --yes to go on`;
+      const text = `${prompt}\nThere is no terminal to ask on: add --yes to go on`;
       if (isForOperators) throw usageError(text);
       throw new OperatorError("CANCELLED", text, { exitCode: EXIT_UNASKED });
     }
     const isWord = expected !== undefined;
     const choice = isWord ? `Type "${expected}" to go on: ` : "Go on? [y/N] ";
-    const answer = (await terminal.ask(`${question}\n${choice}`)).trim();
+    const answer = (await terminal.ask(`${prompt}\n${choice}`)).trim();
     if (isWord ? answer === expected : /^y(es)?$/i.test(answer)) return;
     throw new OperatorError("CANCELLED", "Nothing was done", {
       exitCode: EXIT_DECLINED,
@@ -58,8 +58,8 @@ export function speakerOf(terminal: Terminal, manner: Manner): Speaker {
       else terminal.print(typeof text === "string" ? text : text());
     },
     confirm,
-    confirmHere: async (question) => {
-      if (terminal.isInteractive) await confirm(question);
+    confirmHere: async (prompt) => {
+      if (terminal.isInteractive) await confirm(prompt);
     },
   };
 }

@@ -1,18 +1,18 @@
 import process from "node:process";
 import {
+  EMPTY_CELL,
   fitTable,
-  NOTHING,
-  needOf,
   pad,
   printRecords,
   shareWidth,
   widthOf,
+  widthRangeOf,
   wrap,
 } from "./fit-table.ts";
-import { showForPeople } from "./terminal.ts";
+import { escapeForDisplay } from "./terminal.ts";
 
 /** The value of a table cell. A missing value is shown as a dash. */
-export type Cell = string | number | boolean | undefined;
+export type TableCell = string | number | boolean | undefined;
 
 const GAP = "  ";
 /** A wider cell overflows its column, so that one large value does not pad all other rows. */
@@ -33,7 +33,7 @@ function terminalWidth(): number {
  */
 export function renderTable(
   headers: readonly string[],
-  rows: readonly (readonly Cell[])[],
+  rows: readonly (readonly TableCell[])[],
   widthMax = terminalWidth(),
 ): string {
   // Each row stays on one line, even if user data contains line breaks.
@@ -68,16 +68,18 @@ function oneLine(text: string): string {
 /** Renders a table with borders around its cells. A cell may have several lines of text. */
 export function renderBorderedTable(
   headers: readonly string[],
-  rows: readonly (readonly Cell[])[],
+  rows: readonly (readonly TableCell[])[],
   widthMax = terminalWidth(),
 ): string {
   const isFitted = Number.isFinite(widthMax);
   const texts = [headers, ...rows].map((row) =>
     headers.map((_, column) => (isFitted ? printable(textOf(row[column])) : textOf(row[column]))),
   );
-  const needs = headers.map((_, at) => needOf(texts.flatMap((row) => row[at]?.split("\n") ?? [])));
-  const room = widthMax - 3 * headers.length - 1;
-  const widths = isFitted ? shareWidth(needs, room) : needs.map(({ most }) => most);
+  const needs = headers.map((_, at) =>
+    widthRangeOf(texts.flatMap((row) => row[at]?.split("\n") ?? [])),
+  );
+  const availableWidth = widthMax - 3 * headers.length - 1;
+  const widths = isFitted ? shareWidth(needs, availableWidth) : needs.map(({ most }) => most);
   if (widths === undefined) return printRecords(texts, widthMax);
   const lines = texts.map((row) =>
     row.map((text, at) => text.split("\n").flatMap((line) => wrap(line, widths[at] ?? 0))),
@@ -98,11 +100,11 @@ export function renderBorderedTable(
 
 /** Escapes a text as the terminal output will, so that its width is measured correctly. */
 function printable(text: string): string {
-  return showForPeople(text).replaceAll("\t", " ");
+  return escapeForDisplay(text).replaceAll("\t", " ");
 }
 
-function textOf(cell: Cell): string {
-  if (cell === undefined || cell === "") return NOTHING;
+function textOf(cell: TableCell): string {
+  if (cell === undefined || cell === "") return EMPTY_CELL;
   if (typeof cell === "boolean") return cell ? "yes" : "no";
   return String(cell);
 }

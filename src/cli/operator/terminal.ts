@@ -13,7 +13,7 @@ export interface Terminal {
   /** Clears the screen for what follows, if the output is a terminal. */
   clear(): void;
   /** Prompts the user for a line. Returns an empty string at the end of the input. */
-  ask(question: string): Promise<string>;
+  ask(prompt: string): Promise<string>;
 }
 
 const CLEAR_SCREEN = "\u001B[2J\u001B[H";
@@ -23,13 +23,13 @@ const CLEAR_LINE = "\r\u001B[K";
 const CONTROLS = /[\u0000-\u0008\u000B-\u001F\u007F-\u009F]/g;
 
 /** Unicode characters that change the direction of the following text, or end its line. */
-const TURNING = /[\u2028-\u202E\u2066-\u2069]/g;
+const DIRECTION_CONTROLS = /[\u2028-\u202E\u2066-\u2069]/g;
 
 /**
  * Escapes control characters. Errors and values contain user data, which must not move the cursor
  * or change colours.
  */
-export function showControls(text: string): string {
+export function escapeControls(text: string): string {
   return text.replace(CONTROLS, escaped);
 }
 
@@ -37,8 +37,8 @@ export function showControls(text: string): string {
  * Escapes control and text direction characters, so that user data cannot reorder the text around
  * it on screen.
  */
-export function showForPeople(text: string): string {
-  return showControls(text).replace(TURNING, escaped);
+export function escapeForDisplay(text: string): string {
+  return escapeControls(text).replace(DIRECTION_CONTROLS, escaped);
 }
 
 function escaped(character: string): string {
@@ -54,22 +54,22 @@ export function processTerminal(): Terminal {
     },
     print: (text) => {
       output ??= watchedOutput();
-      output.write(`${output.isTTY ? showForPeople(text) : showControls(text)}\n`);
+      output.write(`${output.isTTY ? escapeForDisplay(text) : escapeControls(text)}\n`);
     },
     note: (text) => {
-      process.stderr.write(`${showForPeople(text)}\n`);
+      process.stderr.write(`${escapeForDisplay(text)}\n`);
     },
     status: (text) => {
-      if (process.stderr.isTTY === true) process.stderr.write(CLEAR_LINE + showForPeople(text));
+      if (process.stderr.isTTY === true) process.stderr.write(CLEAR_LINE + escapeForDisplay(text));
     },
     clear: () => {
       if (process.stdout.isTTY === true) process.stdout.write(CLEAR_SCREEN);
     },
-    ask: async (question) => {
+    ask: async (prompt) => {
       const { createInterface } = await import("node:readline/promises");
       const lines = createInterface({ input: process.stdin, output: process.stderr });
       try {
-        return await lines.question(question);
+        return await lines.question(prompt);
       } catch (error) {
         // Ctrl-D and Ctrl-C raise an `AbortError`.
         if ((error as Error).name !== "AbortError") throw error;

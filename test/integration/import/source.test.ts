@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import type { ImportRun } from "#cli/import/import-command";
-import { Source } from "#cli/import/source";
+import { RestateClient } from "#cli/import/source";
 
 // While a scan of Restate waits for its reader, Restate may answer no other query.
 test("pages are handed over only when the source has sent its whole answer", async () => {
@@ -19,7 +19,10 @@ test("pages are handed over only when the source has sent its whole answer", asy
   onTestFinished(() => server.close().closeAllConnections());
   const options = { connectTimeout: "1m", requestTimeout: "1m" };
   const run = { options, environment: { variables: {} } } as ImportRun;
-  const source = new Source(run, `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  const source = new RestateClient(
+    run,
+    `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+  );
   let count = 0;
 
   await source.eachPage("SELECT id FROM sys_invocation_status", (page) => {

@@ -118,7 +118,7 @@ test("commands show the certificate that the variables name, however it was save
     token: undefined,
     connectTimeoutMs: 10_000,
     timeoutMs: 10_000,
-    trustsAnyone: false,
+    skipsTlsVerify: false,
     variables,
   });
 

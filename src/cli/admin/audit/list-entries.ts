@@ -2,10 +2,10 @@ import type { Command } from "commander";
 import { parseDurationMs } from "#base/duration";
 import { type AuditPage, type AuditRow, originOf, printDetails } from "#core/api-types/audit";
 import { parseDateMs } from "#platform/parse-date";
-import { adminCommand, type Run, runs } from "../../command.ts";
+import { adminCommand, type CommandRun, withAction } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
-import { Times } from "../times.ts";
-import { numberOf, readLines } from "./read-lines.ts";
+import { TimeFormatter } from "../times.ts";
+import { entryNumberOf, readAuditLines } from "./read-lines.ts";
 
 interface ListOptions {
   readonly since?: string;
@@ -28,7 +28,7 @@ export function listCommand(): Command {
 Without --since, it shows the latest ${LATEST}. With --json, it prints all entries, one a line, as
 "stet audit verify" takes them.`,
     );
-  return runs<ListOptions>(command, async (run) => {
+  return withAction<ListOptions>(command, async (run) => {
     const since = sinceOf(run.options.since);
     let last: number | undefined;
     let hasHead = false;
@@ -37,8 +37,8 @@ Without --since, it shows the latest ${LATEST}. With --json, it prints all entri
       hasHead = last > 0;
     }
     for (;;) {
-      for await (const lines of readLines(run.client, { after: last, since })) {
-        last = numberOf(lines.at(-1) ?? "");
+      for await (const lines of readAuditLines(run.client, { after: last, since })) {
+        last = entryNumberOf(lines.at(-1) ?? "");
         if (run.options.json === true) run.terminal.print(lines.join("\n"));
         else {
           const rows = lines.map((line) => JSON.parse(line) as AuditRow);
@@ -53,7 +53,7 @@ Without --since, it shows the latest ${LATEST}. With --json, it prints all entri
 }
 
 /** Prints the latest entries, and returns the number of the last entry, or 0. */
-async function showLatest(run: Run<ListOptions>): Promise<number> {
+async function showLatest(run: CommandRun<ListOptions>): Promise<number> {
   const query = { limit: LATEST };
   const page = await run.client.call<AuditPage>("/stet/audit", { query });
   const rows = page.entries.toReversed();
@@ -62,9 +62,9 @@ async function showLatest(run: Run<ListOptions>): Promise<number> {
   return rows.at(-1)?.number ?? 0;
 }
 
-function print(run: Run<ListOptions>, rows: readonly AuditRow[], hasHead: boolean): void {
+function print(run: CommandRun<ListOptions>, rows: readonly AuditRow[], hasHead: boolean): void {
   // With `--follow`, relative times must refer to the present, not to the start of the command.
-  const times = new Times(run.options.timeFormat ?? "human", Date.now());
+  const times = new TimeFormatter(run.options.timeFormat ?? "human", Date.now());
   const cells = rows.map((row) => [
     times.at(row.time),
     row.identity ?? "unknown",

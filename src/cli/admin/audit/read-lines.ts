@@ -4,7 +4,7 @@ import type { AdminClient } from "../admin-client.ts";
 /** Entries per request, which is about 5 MB. */
 const PAGE_LINES = 10_000;
 
-export interface WantedLines {
+export interface AuditLineRange {
   /** Only entries after this entry number are read. */
   readonly after?: number | undefined;
   /** Only entries from this ISO 8601 time on are read. */
@@ -14,9 +14,9 @@ export interface WantedLines {
 /**
  * Reads the audit log in pages, oldest entry first. The lines are exactly as the node stores them.
  */
-export async function* readLines(
+export async function* readAuditLines(
   client: AdminClient,
-  { after, since }: WantedLines,
+  { after, since }: AuditLineRange,
 ): AsyncGenerator<readonly string[]> {
   let last = after;
   for (;;) {
@@ -30,10 +30,10 @@ export async function* readLines(
     }
     if (lines.length > 0) yield lines;
     if (lines.length < PAGE_LINES) return;
-    last = numberOf(lines.at(-1) ?? "");
+    last = entryNumberOf(lines.at(-1) ?? "");
   }
 }
 
-export function numberOf(line: string): number {
+export function entryNumberOf(line: string): number {
   return (JSON.parse(line) as { readonly number: number }).number;
 }

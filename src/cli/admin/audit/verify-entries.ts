@@ -7,17 +7,17 @@ import { encodingOf } from "#base/decode-text";
 import { errorMessage } from "#base/error-message";
 import type { AuditHead, AuditPosition, AuditRow } from "#core/api-types/audit";
 import { AuditChainVerifier, type KnownAuditPosition } from "#security/audit/verify-chain";
-import { adminCommand, type Run, runs } from "../../command.ts";
+import { adminCommand, type CommandRun, withAction } from "../../command.ts";
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
 import { nameOfInput } from "../../read-input.ts";
-import { readLines } from "./read-lines.ts";
+import { readAuditLines } from "./read-lines.ts";
 
 interface VerifyOptions {
   readonly known?: string;
 }
 
 /** The result of checking all entries. */
-type Checked = Pick<AuditChainVerifier, "count" | "start" | "last" | "fault"> &
+type CheckResult = Pick<AuditChainVerifier, "count" | "start" | "last" | "fault"> &
   Partial<Pick<AuditChainVerifier, "restoredAtMs" | "undoneBy">>;
 
 /**
@@ -41,42 +41,42 @@ Exit codes: 0 the log is whole, 1 entries are missing or were changed, or the fi
 known entry has been removed since, as audit.retention says, 9 the log is whole, but a restore has
 undone the known entry.`,
     );
-  return runs<VerifyOptions>(command, async (run) => {
+  return withAction<VerifyOptions>(command, async (run) => {
     const [file] = run.parameters;
-    const known = placeOf(run.options.known);
+    const known = parseCheckpoint(run.options.known);
     const check =
       file === undefined ? await checkCluster(run, known) : await checkFile(file, known);
     requireWhole(check, known);
     const { start, last, count } = check;
-    const place = placeAfter(check, known);
+    const checkpoint = formatCheckpoint(check, known);
     const first = (start?.number ?? 0) + 1;
-    run.report({ entries: count, first, last: place ?? null }, () =>
-      place === undefined
+    run.report({ entries: count, first, last: checkpoint ?? null }, () =>
+      checkpoint === undefined
         ? "There are no entries"
         : `${count} entries up to ${last?.number}: none is missing, and none was changed`,
     );
-    if (place !== undefined && run.options.json !== true) {
+    if (checkpoint !== undefined && run.options.json !== true) {
       if (file !== undefined) {
         run.note(
           `The file has only the entries ${first} to ${last?.number}: it cannot show whether ` +
             "earlier or later ones were cut off",
         );
       }
-      run.note(`Keep this place to prove later that nothing was replaced: --known ${place}`);
+      run.note(`Keep this place to prove later that nothing was replaced: --known ${checkpoint}`);
     }
     return 0;
   });
 }
 
 async function checkCluster(
-  run: Run<VerifyOptions>,
+  run: CommandRun<VerifyOptions>,
   known: KnownAuditPosition | undefined,
-): Promise<Checked> {
+): Promise<CheckResult> {
   for (let tries = 1; ; tries++) {
     const { start, end } = await run.client.call<AuditHead>("/stet/audit/head");
     const check = new AuditChainVerifier(known);
     let atEnd: AuditPosition | undefined;
-    for await (const lines of readLines(run.client, {})) {
+    for await (const lines of readAuditLines(run.client, {})) {
       for (const line of lines) {
         check.add(line);
         if (check.last?.number === end?.number) atEnd = check.last;
@@ -131,7 +131,7 @@ async function* decoded(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
 /**
  * @throws OperatorError if entries are damaged or missing, or the known entry cannot be confirmed
  */
-function requireWhole(check: Checked, known: KnownAuditPosition | undefined): void {
+function requireWhole(check: CheckResult, known: KnownAuditPosition | undefined): void {
   const { fault, start, last, undoneBy } = check;
   if (fault !== undefined) throw damaged(`Line ${fault.line}: ${fault.problem}`);
   if (known === undefined) return;
@@ -167,8 +167,8 @@ function undone({ number }: KnownAuditPosition, restore: AuditRow): OperatorErro
  * Formats the checkpoint to pass to `--known` later. For a restored log it includes the time of the
  * last restore, so that this restore cannot later explain why the entry is missing.
  */
-function placeAfter(
-  { last, restoredAtMs }: Checked,
+function formatCheckpoint(
+  { last, restoredAtMs }: CheckResult,
   known?: KnownAuditPosition,
 ): string | undefined {
   const restored = restoredAtMs ?? known?.restoredAtMs;
@@ -179,7 +179,7 @@ function damaged(text: string): OperatorError {
   return new OperatorError("AUDIT_LOG_DAMAGED", text);
 }
 
-function placeOf(text: string | undefined): KnownAuditPosition | undefined {
+function parseCheckpoint(text: string | undefined): KnownAuditPosition | undefined {
   if (text === undefined) return undefined;
   const [, number, hash, restored] = /^(\d+):([0-9a-f]{64})(?::(\d+))?$/.exec(text) ?? [];
   const restoredAtMs = restored === undefined ? undefined : Number(restored);

@@ -4,7 +4,7 @@ import process from "node:process";
 import type { Command } from "commander";
 import { backoffMs } from "#async/backoff";
 import type { CallAcceptedReply, CallBody, InvocationOutcome } from "#core/api-types/views";
-import { adminCommand, type Run, runs } from "../../command.ts";
+import { adminCommand, type CommandRun, withAction } from "../../command.ts";
 import {
   describeFailure,
   isTemporary,
@@ -12,7 +12,7 @@ import {
   usageError,
 } from "../../operator/operator-error.ts";
 import { readService } from "../registry.ts";
-import { givenInput } from "./given-payloads.ts";
+import { readInputArgument } from "./given-payloads.ts";
 import { payloadFields, printPayload, readOutcome, resultOf } from "./payloads.ts";
 
 interface CallOptions {
@@ -43,7 +43,7 @@ export function callCommand(): Command {
     .option("--idempotency-key <key>", "calls with the same key run once")
     .option("--scope <scope>", "scope of the call")
     .option("-H, --header <name:value>", "header for the handler; repeatable", add);
-  return runs<CallOptions>(command, async (run) => {
+  return withAction<CallOptions>(command, async (run) => {
     const isSent = run.options.send === true || run.options.delay !== undefined;
     const { output } = run.options;
     if (isSent && output !== undefined) throw usageError("--output needs a call that waits");
@@ -79,7 +79,7 @@ function add(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, text];
 }
 
-async function bodyOf(run: Run<CallOptions>, isSent: boolean): Promise<CallBody> {
+async function bodyOf(run: CommandRun<CallOptions>, isSent: boolean): Promise<CallBody> {
   const { file, delay, idempotencyKey, scope, header = [] } = run.options;
   const [target = "", input] = run.parameters;
   // The key may contain slashes.
@@ -90,7 +90,7 @@ async function bodyOf(run: Run<CallOptions>, isSent: boolean): Promise<CallBody>
   const headers = Object.fromEntries(header.map(headerOf));
   const { handlers } = await readService(run.client, service);
   const found = handlers.find(({ name }) => name === handler);
-  const given = await givenInput({ text: input, file }, found, headers["content-type"]);
+  const given = await readInputArgument({ text: input, file }, found, headers["content-type"]);
   const isWorkflowRun = found?.ty === "Workflow";
   // Without an idempotency key, the server may discard the result before this command reads it.
   const ownKey = idempotencyKey ?? (isSent || isWorkflowRun ? undefined : randomUUID());
@@ -105,30 +105,31 @@ function headerOf(text: string): [string, string] {
   return [name.trim().toLowerCase(), value.trim()];
 }
 
-async function whenEnded(run: Run, id: string): Promise<InvocationOutcome> {
+async function whenEnded(run: CommandRun, id: string): Promise<InvocationOutcome> {
   const { client, environment } = run;
-  let [isTold, heardMs] = [false, environment.monotonicMs()];
-  const look = async (): Promise<InvocationOutcome> => {
+  let [isNoted, respondedAtMs] = [false, environment.monotonicMs()];
+  const poll = async (): Promise<InvocationOutcome> => {
     try {
       const outcome = await readOutcome(client, id);
-      heardMs = environment.monotonicMs();
+      respondedAtMs = environment.monotonicMs();
       return outcome;
     } catch (error) {
-      if (isTemporary(error) && environment.monotonicMs() - heardMs < SILENCE_MS_MAX) return {};
+      if (isTemporary(error) && environment.monotonicMs() - respondedAtMs < SILENCE_MS_MAX)
+        return {};
       const { message, exitCode } = describeFailure(error);
       const advice = `The call was accepted: "stet invocations describe ${id} --payloads" shows it`;
       throw new OperatorError((error as OperatorError).code, message, { exitCode, advice });
     }
   };
   for (let polls = 0; ; polls++) {
-    const outcome = await look();
+    const outcome = await poll();
     if (outcome.value_base64 !== undefined || outcome.failure !== undefined) return outcome;
     const pauseMs = backoffMs(POLL_BACKOFF, polls);
-    if (pauseMs === POLL_BACKOFF.maxMs && !isTold) {
+    if (pauseMs === POLL_BACKOFF.maxMs && !isNoted) {
       run.note(
         `Waiting for ${id}. It goes on after Ctrl-C; "stet invocations describe" tells more`,
       );
-      isTold = true;
+      isNoted = true;
     }
     await environment.pause(pauseMs);
   }

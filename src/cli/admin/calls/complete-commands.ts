@@ -7,7 +7,7 @@ import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import type { CompleteBody, CompleteReply, InvocationView } from "#core/api-types/views";
 import { parseAwakeableId } from "#core/model/index";
-import { changingCommand, type Run, runs } from "../../command.ts";
+import { type CommandRun, changingCommand, withAction } from "../../command.ts";
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
 import { conditionOfQuery } from "../invocations/invocation-filter.ts";
 import { printTarget } from "../invocations/print-about.ts";
@@ -20,12 +20,12 @@ import {
   scopeChoiceOf,
   withScope,
 } from "../scope-option.ts";
-import { isOneOf, literal } from "../sql-text.ts";
-import { givenValue } from "./given-payloads.ts";
-import { stepOf } from "./payloads.ts";
+import { sqlLiteral, sqlOneOf } from "../sql-text.ts";
+import { readValueArgument } from "./given-payloads.ts";
+import { parseStepArgument } from "./payloads.ts";
 
 type CompleteOptions = Readonly<Partial<Record<"step" | "file", string>>> & ScopeOptions;
-type CompleteRun = Run<CompleteOptions>;
+type CompleteRun = CommandRun<CompleteOptions>;
 
 const WHAT = "Workflow/key/promise, the id of an awakeable, or the id or target of an invocation";
 
@@ -36,8 +36,8 @@ export function resolveCommand(): Command {
   )
     .argument("[value]", "JSON; write null if the handler expects none")
     .option("--file <path>", "take the value from a file; - is the standard input");
-  return runs<CompleteOptions>(command, async (run) => {
-    const value = await givenValue({ text: run.parameters[1], file: run.options.file });
+  return withAction<CompleteOptions>(command, async (run) => {
+    const value = await readValueArgument({ text: run.parameters[1], file: run.options.file });
     return complete(run, "Resolve", { value });
   });
 }
@@ -47,7 +47,9 @@ export function rejectCommand(): Command {
     "reject",
     "let a promise, an awakeable or a step fail for good",
   ).argument("[reason]", "message of the error that the handler gets", "rejected by an operator");
-  return runs(command, (run) => complete(run, "Reject", { failure: run.parameters[1] ?? "" }));
+  return withAction(command, (run) =>
+    complete(run, "Reject", { failure: run.parameters[1] ?? "" }),
+  );
 }
 
 function completingCommand(name: string, description: string): Command {
@@ -66,8 +68,8 @@ async function complete(run: CompleteRun, verb: string, result: CompleteBody): P
   const view = await run.client.call<InvocationView>(urlPath`/stet/invocations/${id}`);
   const choice = scopeChoiceOf(run);
   if (choice !== undefined && view.scope !== (choice || null)) {
-    const place = view.scope === null ? "has no scope" : `is in the scope ${view.scope}`;
-    throw usageError(`${id} ${place}: nothing was done`);
+    const scopeText = view.scope === null ? "has no scope" : `is in the scope ${view.scope}`;
+    throw usageError(`${id} ${scopeText}: nothing was done`);
   }
   const { promise } = named;
   const isAwaited = view.waiting_for.some((wait) => "promise" in wait && wait.promise === promise);
@@ -77,8 +79,8 @@ async function complete(run: CompleteRun, verb: string, result: CompleteBody): P
   const plan = () =>
     `${inScope(printTarget(view), view.scope)} (${id}): ` +
     view.sentence.map(({ text }) => text).join("");
-  const question = `${verb} ${nameOf(named)}? This cannot be undone.`;
-  if (!(await run.agreeTo({ id, ...body }, plan, question))) return;
+  const prompt = `${verb} ${nameOf(named)}? This cannot be undone.`;
+  if (!(await run.agreeTo({ id, ...body }, plan, prompt))) return;
   const path = urlPath`/stet/invocations/${id}/complete`;
   const { completed } = await run.client.call<CompleteReply>(path, { method: "POST", body });
   const [kind, name] = Object.entries(completed)[0] ?? [];
@@ -117,7 +119,7 @@ async function find(run: CompleteRun, what: string): Promise<CompleteBody & { id
   const { step } = run.options;
   const scope = scopeChoiceOf(run) ?? false;
   const [service = "", ...parts] = what.split("/");
-  const named = step === undefined ? {} : { step: stepOf(step) };
+  const named = step === undefined ? {} : { step: parseStepArgument(step) };
   if (/^inv_\w+$/.test(what)) return { id: what, ...named };
   if (parts.length === 1 || step !== undefined) return { id: await findOnly(run, what), ...named };
   if (parts.length === 0) {
@@ -128,8 +130,8 @@ async function find(run: CompleteRun, what: string): Promise<CompleteBody & { id
   // Keys and promise names may contain slashes, so try every split.
   const keys = parts.slice(1).map((_, at) => parts.slice(0, at + 1).join("/"));
   const condition =
-    `target_service_name = ${literal(service)} ` +
-    `AND ${isOneOf("target_service_key", keys)} AND status <> 'completed'`;
+    `target_service_name = ${sqlLiteral(service)} ` +
+    `AND ${sqlOneOf("target_service_key", keys)} AND status <> 'completed'`;
   const [row] = await run.client.rows<{ readonly id: string; readonly key: string }>(
     "SELECT id, target_service_key AS key FROM sys_invocation " +
       `WHERE ${condition}${andScope(scope)} ORDER BY target_service_key DESC, created_at LIMIT 1`,

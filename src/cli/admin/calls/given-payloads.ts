@@ -4,39 +4,40 @@ import type { JsonText } from "#base/json-text";
 import type { HandlerReply } from "#core/api-types/registry";
 import { usageError } from "../../operator/operator-error.ts";
 import { type InputLimit, nameOfInput, readInput } from "../../read-input.ts";
-import { typedJson } from "./payloads.ts";
+import { parseJsonArgument } from "./payloads.ts";
 
 /** In base64, this size just fits into a request to the admin API. */
 const LIMIT: InputLimit = { mibMax: 23, advice: "Send it to the ingress instead" };
 
-interface Given {
+interface PayloadArgument {
   readonly text: string | undefined;
   readonly file: string | undefined;
 }
 
 /** @throws OperatorError unless exactly one of `text` and `file` is given, and holds valid JSON */
-export async function givenValue({ text, file }: Given): Promise<JsonText> {
-  if (file === undefined && text !== undefined) return typedJson("The value", text);
+export async function readValueArgument({ text, file }: PayloadArgument): Promise<JsonText> {
+  if (file === undefined && text !== undefined) return parseJsonArgument("The value", text);
   if (file === undefined || text !== undefined) throw usageError("Give either a value or --file");
-  return typedJson(nameOfInput(file), textIn(file, await readInput(file, LIMIT)));
+  return parseJsonArgument(nameOfInput(file), textIn(file, await readInput(file, LIMIT)));
 }
 
 /**
  * Returns the request fields for a handler's input. If the handler takes JSON, a file is validated
  * and sent as UTF-8, whatever its encoding. Other files are sent unchanged.
  */
-export async function givenInput(
-  { text, file }: Given,
+export async function readInputArgument(
+  { text, file }: PayloadArgument,
   handler: HandlerReply | undefined,
   contentType = handler?.input_description ?? "",
 ): Promise<{ readonly input?: JsonText; readonly input_base64?: string }> {
   if (text !== undefined && file !== undefined) throw usageError("Give either an input or --file");
-  if (file === undefined) return text === undefined ? {} : { input: typedJson("The input", text) };
+  if (file === undefined)
+    return text === undefined ? {} : { input: parseJsonArgument("The input", text) };
   const bytes = await readInput(file, LIMIT);
   const isJson = bytes.length > 0 && /^JSON |[/+]json(?:;|$)/i.test(contentType);
   if (!isJson) return { input_base64: bytes.toString("base64") };
   const json = textIn(file, bytes);
-  typedJson(nameOfInput(file), json);
+  parseJsonArgument(nameOfInput(file), json);
   return { input_base64: Buffer.from(json).toString("base64") };
 }
 

@@ -8,7 +8,7 @@ import { usageError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 
 /** @throws OperatorError if the text is not JSON; the message explains how to quote a string */
-export function typedJson(what: string, text: string): JsonText {
+export function parseJsonArgument(what: string, text: string): JsonText {
   try {
     return readJsonText(text);
   } catch (error) {
@@ -18,7 +18,7 @@ export function typedJson(what: string, text: string): JsonText {
 }
 
 /** Parses a step argument as a journal index if it is a number, and otherwise as a name. */
-export function stepOf(text: string): number | string {
+export function parseStepArgument(text: string): number | string {
   return /^\d{1,9}$/.test(text) ? Number(text) : text;
 }
 

@@ -2,10 +2,10 @@
 
 import type { DeploymentReply } from "#core/api-types/registry";
 import type { DeploymentState, NeedsReport } from "#core/api-types/replay-check";
-import type { Run } from "../../command.ts";
+import type { CommandRun } from "../../command.ts";
 import { readServices } from "../registry.ts";
 
-type Asking = Pick<Run, "client" | "note">;
+type RequestContext = Pick<CommandRun, "client" | "note">;
 
 /** The warning to print when the node runs an earlier version. */
 export const STARTED_CALLS_ONLY =
@@ -17,7 +17,7 @@ export const STARTED_CALLS_ONLY =
  * @param ids restricts the report to these invocations
  */
 export async function readNeeds(
-  { client, note }: Asking,
+  { client, note }: RequestContext,
   ids?: readonly string[],
 ): Promise<NeedsReport | undefined> {
   const query = ids === undefined ? "" : `?${new URLSearchParams({ ids: ids.join(",") })}`;
@@ -27,8 +27,8 @@ export async function readNeeds(
 }
 
 /** Returns the states of deployments, by ID. */
-export async function readStates(
-  run: Asking,
+export async function readDeploymentStates(
+  run: RequestContext,
   deployments: readonly DeploymentReply[],
 ): Promise<ReadonlyMap<string, DeploymentState>> {
   const states = (await readNeeds(run))?.deployments ?? (await countStarted(run, deployments));
@@ -37,7 +37,7 @@ export async function readStates(
 
 /** Derives the states from SQL, for nodes of earlier versions. Only started invocations count. */
 async function countStarted(
-  { client }: Asking,
+  { client }: RequestContext,
   deployments: readonly DeploymentReply[],
 ): Promise<readonly DeploymentState[]> {
   const services = await readServices(client);

@@ -1,17 +1,17 @@
 import type { Command } from "commander";
 import type { DeploymentReply, ServiceReply } from "#core/api-types/registry";
 import type { DeploymentState } from "#core/api-types/replay-check";
-import { type Run, runs, watchedCommand } from "../../command.ts";
+import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
 import {
-  addressOf,
+  deploymentAddressOf,
   handlerRows,
-  kindOf,
   readDeployment,
   readDeployments,
   readServices,
+  serviceKindOf,
 } from "../registry.ts";
-import { summarize } from "../releases/release-words.ts";
-import { readStates } from "./deployment-states.ts";
+import { summarizeRelease } from "../releases/release-words.ts";
+import { readDeploymentStates } from "./deployment-states.ts";
 
 interface ExtraOption {
   readonly extra?: true;
@@ -21,11 +21,11 @@ export function listDeploymentsCommand(): Command {
   const command = watchedCommand("list", "list the programs that serve handlers")
     .alias("ls")
     .option("--extra", "also show whether each is still needed, and by what");
-  return runs<ExtraOption>(command, async (run) => {
+  return withAction<ExtraOption>(command, async (run) => {
     const { client, options, times } = run;
     const found = await readDeployments(client);
     const all = found.toSorted((left, right) => (left.created_at < right.created_at ? 1 : -1));
-    const states = options.extra === true ? await readStates(run, all) : undefined;
+    const states = options.extra === true ? await readDeploymentStates(run, all) : undefined;
     const deployments = all.map((each) => ({ ...each, ...states?.get(each.id) }));
     const extra = options.extra === true ? ["STATUS", "INVOCATIONS", "NEEDED BY"] : [];
     const hasReleases = all.some(({ release }) => release !== undefined);
@@ -34,9 +34,9 @@ export function listDeploymentsCommand(): Command {
         ["ID", "ADDRESS", "CREATED", ...(hasReleases ? ["RELEASE"] : []), ...extra, "SERVICES"],
         deployments.map((each) => [
           each.id,
-          addressOf(each),
+          deploymentAddressOf(each),
           times.at(each.created_at),
-          ...(hasReleases ? [each.release && summarize(each.release)] : []),
+          ...(hasReleases ? [each.release && summarizeRelease(each.release)] : []),
           ...(options.extra === true ? [each.state, each.invocations, each.needed_by] : []),
           each.services.map(({ name, revision }) => `${name} [${revision}]`).join(", "),
         ]),
@@ -53,16 +53,16 @@ export function describeDeploymentCommand(): Command {
     .alias("get")
     .argument("<id>", "id of the deployment")
     .option("--extra", "no effect: the output always shows whether the deployment is still needed");
-  return runs<ExtraOption>(command, async (run) => {
+  return withAction<ExtraOption>(command, async (run) => {
     const [deployment, services] = await Promise.all([
       readDeployment(run.client, run.parameters[0] ?? ""),
       readServices(run.client),
     ]);
-    const states = await readStates(run, [deployment]);
+    const states = await readDeploymentStates(run, [deployment]);
     const known = { ...deployment, ...states.get(deployment.id) };
     run.report(known, () => {
       const parts = deployment.services.map((service) => {
-        const title = `${service.name}, ${kindOf(service)}, ${describeRevision(service, services)}`;
+        const title = `${service.name}, ${serviceKindOf(service)}, ${describeRevision(service, services)}`;
         const rows = handlerRows({ handlers: service.handlers ?? [] });
         return `${title}\n${run.table(["HANDLER", "INPUT", "OUTPUT"], rows)}`;
       });
@@ -86,14 +86,14 @@ function describeRevision(
 
 function fieldsOf(
   deployment: DeploymentReply & Partial<DeploymentState>,
-  { times }: Run,
+  { times }: CommandRun,
 ): [string, string | number][] {
   const { min_protocol_version: oldest, max_protocol_version: newest } = deployment;
   const fields = {
     id: deployment.id,
-    address: addressOf(deployment),
+    address: deploymentAddressOf(deployment),
     status: deployment.state,
-    release: deployment.release && summarize(deployment.release),
+    release: deployment.release && summarizeRelease(deployment.release),
     invocations: deployment.invocations,
     "needed by": deployment.needed_by || undefined,
     transport: deployment.arn === undefined ? deployment.http_version : "AWS Lambda",

@@ -8,13 +8,13 @@ import {
 } from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
 import { countedAs } from "#core/api-types/replay-check";
-import { changingCommand, type Run, runs } from "../../command.ts";
+import { type CommandRun, changingCommand, withAction } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
-import { kindOf, readDeployments, readServices } from "../registry.ts";
+import { readDeployments, readServices, serviceKindOf } from "../registry.ts";
 import { newReleaseOf, type ReleaseFlags, withReleaseFlags } from "../releases/release-flags.ts";
 import { describeState } from "../releases/release-words.ts";
-import { describeReplay, hasPassed, replayOnNode } from "../replay-calls.ts";
-import { foresee, noteLasting } from "../services/service-expiry.ts";
+import { describeReplay, hasReplayPassed, replayOnNode } from "../replay-calls.ts";
+import { forecastExpiry, noteLastingSettings } from "../services/service-expiry.ts";
 import { readNeeds } from "./deployment-states.ts";
 
 interface RegisterOptions extends ReleaseFlags {
@@ -80,10 +80,10 @@ export function registerDeploymentCommand(): Command {
   ]) {
     command.addOption(new Option(flag).hideHelp());
   }
-  return runs<RegisterOptions>(command, register);
+  return withAction<RegisterOptions>(command, register);
 }
 
-async function register(run: Run<RegisterOptions>): Promise<0 | 1> {
+async function register(run: CommandRun<RegisterOptions>): Promise<0 | 1> {
   const { client, options } = run;
   const body = bodyOf(run);
   const [known, services] = await Promise.all([readDeployments(client), readServices(client)]);
@@ -92,26 +92,26 @@ async function register(run: Run<RegisterOptions>): Promise<0 | 1> {
     body: { ...body, dry_run: true },
   });
   const changes = plan.services.map((service) => compare(service, services));
-  const isThere = known.some((each) => each.id === plan.id);
+  const isRegistered = known.some((each) => each.id === plan.id);
   const isGradual = body["release"] !== undefined;
-  if (isThere && options.force !== true) return tellOfKnown(run, plan, isGradual);
+  if (isRegistered && options.force !== true) return reportAlreadyRegistered(run, plan, isGradual);
   if (isGradual && plan.release === undefined) throw notUpgraded("Nothing was registered");
-  if (options.requireReplay === true && !(await understandsCalls(run, body))) return 1;
+  if (options.requireReplay === true && !(await passesReplay(run, body))) return 1;
   const list = () => [printChanges(changes, run), ...printInForce(plan)].join("\n");
-  await tellOfNeeds(run, changes);
-  for (const service of plan.services) noteLasting(run, service);
+  await warnOfRemovedHandlers(run, changes);
+  for (const service of plan.services) noteLastingSettings(run, service);
   for (const warning of printReports(plan.services).warnings) run.note(warning);
   if (!isGradual) noteUnconfined(run, plan.services, services);
   for (const note of plan.release?.notes ?? []) run.note(note);
   const superseded = isGradual ? [] : known.filter((each) => isSupersededBy(plan, each));
   for (const { id } of superseded)
     run.note(`Without a share, this ends the running release of ${id}, and takes all new calls`);
-  const { expiry, warning } = await foresee(run, plan.expiry);
+  const { expiry, warning } = await forecastExpiry(run, plan.expiry);
   const share =
     plan.release?.state === "running" ? ` for ${plan.release.percent}% of new calls` : "";
   const when = warning && share && "At the promotion, ";
-  const question = `${when}${warning}Register ${run.parameters[0]}${share}?`;
-  if (!(await run.agreeTo({ ...plan, expiry, changes }, list, question))) return 0;
+  const prompt = `${when}${warning}Register ${run.parameters[0]}${share}?`;
+  if (!(await run.agreeTo({ ...plan, expiry, changes }, list, prompt))) return 0;
   const done = await client.call<RegisteredDeployment>("/deployments", { method: "POST", body });
   // Check again: behind a load balancer, a different node may have handled the dry run.
   if (isGradual && done.release === undefined)
@@ -127,7 +127,7 @@ async function register(run: Run<RegisterOptions>): Promise<0 | 1> {
  * warning in its notes already.
  */
 function noteUnconfined(
-  run: Run,
+  run: CommandRun,
   planned: readonly ServiceReply[],
   known: readonly ServiceReply[],
 ) {
@@ -144,7 +144,11 @@ function describeStart(release: ReleaseReply): string {
   return "no other deployment has its services, so all new calls go there";
 }
 
-function tellOfKnown(run: Run, known: RegisteredDeployment, isGradual: boolean): 0 {
+function reportAlreadyRegistered(
+  run: CommandRun,
+  known: RegisteredDeployment,
+  isGradual: boolean,
+): 0 {
   const { id, release } = known;
   if (isGradual && release === undefined) {
     const text = `${id} is registered already, without a share: nothing changes`;
@@ -176,13 +180,13 @@ function isSupersededBy(plan: RegisteredDeployment, { release, services }: Deplo
  * Lets a node replay recorded calls against the new deployment. Returns whether all passed, and
  * prints the failures.
  */
-async function understandsCalls(
-  run: Run<RegisterOptions>,
+async function passesReplay(
+  run: CommandRun<RegisterOptions>,
   { uri, use_http_11, arn, assume_role_arn, additional_headers }: Record<string, unknown>,
 ): Promise<boolean> {
   const code = { uri, use_http_11, arn, assume_role_arn, additional_headers };
   const report = await replayOnNode(run, code);
-  if (hasPassed(run, report)) return true;
+  if (hasReplayPassed(run, report)) return true;
   run.show(describeReplay(run, report));
   run.note("Not registered");
   return false;
@@ -192,8 +196,8 @@ async function understandsCalls(
  * Warns about removed handlers that are still needed. Their callers fail later, or keep the old
  * deployment in use.
  */
-async function tellOfNeeds(
-  run: Run<RegisterOptions>,
+async function warnOfRemovedHandlers(
+  run: CommandRun<RegisterOptions>,
   changes: readonly ServiceChange[],
 ): Promise<void> {
   const gone = new Set(
@@ -211,7 +215,7 @@ async function tellOfNeeds(
   }
 }
 
-function bodyOf({ options, parameters }: Run<RegisterOptions>): Record<string, unknown> {
+function bodyOf({ options, parameters }: CommandRun<RegisterOptions>): Record<string, unknown> {
   const [address = ""] = parameters;
   if (options.tunnelName !== undefined) {
     throw usageError("Tunnels belong to Restate Cloud; `stet connect` reaches what nodes cannot");
@@ -225,13 +229,13 @@ function bodyOf({ options, parameters }: Run<RegisterOptions>): Record<string, u
   if (!isLambda && options.assumeRoleArn !== undefined) {
     throw usageError("--assume-role-arn is for Lambda functions: give the ARN of one as address");
   }
-  const place = isLambda
+  const endpoint = isLambda
     ? { arn: address, assume_role_arn: options.assumeRoleArn }
     : { uri: urlOf(address), use_http_11: options["useHttp1.1"] === true };
   const metadata = readPairs("--metadata", options.metadata);
   const release = newReleaseOf(options);
   return {
-    ...place,
+    ...endpoint,
     additional_headers: readPairs("--extra-header", options.extraHeader) ?? null,
     breaking: options.breaking === true,
     force: options.force === true,
@@ -264,7 +268,7 @@ function compare(service: ServiceReply, services: readonly ServiceReply[]): Serv
   const after = service.handlers.map((handler) => handler.name);
   return {
     name: service.name,
-    type: kindOf(service),
+    type: serviceKindOf(service),
     revision: service.revision,
     old_revision: old?.revision,
     added: after.filter((name) => !before.includes(name)),
@@ -283,7 +287,7 @@ function printInForce({ services, release }: RegisteredDeployment): readonly str
   return inForce.length === 0 ? [] : ["", ...heading, ...inForce, ""];
 }
 
-function printChanges(changes: readonly ServiceChange[], { table }: Run): string {
+function printChanges(changes: readonly ServiceChange[], { table }: CommandRun): string {
   return table(
     ["SERVICE", "TYPE", "REVISION", "HANDLERS"],
     changes.map(({ name, type, old_revision: old, revision, ...handlers }) => [

@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import { changingCommand, runs } from "../../command.ts";
+import { changingCommand, withAction } from "../../command.ts";
 import { OperatorError } from "../../operator/operator-error.ts";
-import { addressOf, readDeployment, readServices } from "../registry.ts";
-import { namesExpiry, noteLasting } from "../services/service-expiry.ts";
-import { readStates } from "./deployment-states.ts";
+import { deploymentAddressOf, readDeployment, readServices } from "../registry.ts";
+import { configuresExpiry, noteLastingSettings } from "../services/service-expiry.ts";
+import { readDeploymentStates } from "./deployment-states.ts";
 
 export function removeDeploymentsCommand(): Command {
   const command = changingCommand("remove", "remove deployments that are no longer needed")
@@ -14,7 +14,7 @@ export function removeDeploymentsCommand(): Command {
       "--force",
       "also deployments that are still needed: their invocations are stuck once they are down",
     );
-  return runs<{ readonly force?: true }>(command, async (run) => {
+  return withAction<{ readonly force?: true }>(command, async (run) => {
     const { client, options } = run;
     const found = await Promise.all(run.parameters.map((id) => readDeployment(client, id)));
     const released = found.find(({ release }) => release?.state === "running");
@@ -22,10 +22,10 @@ export function removeDeploymentsCommand(): Command {
       const text = `Nothing was removed: the release of ${released.id} is running`;
       throw new OperatorError("RELEASE_RUNNING", text);
     }
-    const states = await readStates(run, found);
+    const states = await readDeploymentStates(run, found);
     const deployments = found.map((each) => ({
       id: each.id,
-      address: addressOf(each),
+      address: deploymentAddressOf(each),
       ...states.get(each.id),
     }));
     const needed = deployments.filter((each) => each.state !== "Drained");
@@ -49,8 +49,8 @@ export function removeDeploymentsCommand(): Command {
           "and subscriptions; with --force they are stuck once the deployment is down",
       });
     }
-    const question = found.length === 1 ? "Remove it?" : `Remove these ${found.length}?`;
-    if (!(await run.agreeTo({ deployments }, list, question))) return 0;
+    const prompt = found.length === 1 ? "Remove it?" : `Remove these ${found.length}?`;
+    if (!(await run.agreeTo({ deployments }, list, prompt))) return 0;
     // The node checks again that the deployment is drained, since the user may have taken long to
     // confirm.
     const query = { force: true, ...(options.force !== true && { require_drained: true }) };
@@ -60,9 +60,10 @@ export function removeDeploymentsCommand(): Command {
     }
     run.report({ deployments }, `Removed ${found.map((each) => each.id).join(", ")}`);
     // An earlier revision may have taken over, and kept the expiry setting of the removed revision.
-    const expiring = found.flatMap(({ services }) => services.filter(namesExpiry));
+    const expiring = found.flatMap(({ services }) => services.filter(configuresExpiry));
     const names = new Set(expiring.map(({ name }) => name));
     if (needed.length === 0 || names.size === 0) return;
-    for (const each of await readServices(client)) if (names.has(each.name)) noteLasting(run, each);
+    for (const each of await readServices(client))
+      if (names.has(each.name)) noteLastingSettings(run, each);
   });
 }

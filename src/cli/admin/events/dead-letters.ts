@@ -3,13 +3,13 @@ import type { DeadLetterList, ResendReply } from "#core/api-types/events";
 import {
   adminCommand,
   commandGroup,
-  runs,
   watchedCommand,
+  withAction,
   withConfirmation,
   withRequestTimeout,
 } from "../../command.ts";
 import { notFound } from "../../operator/operator-error.ts";
-import { DESTINATION, destinationPath } from "./destinations.ts";
+import { DESTINATION_HELP, destinationPath } from "./destinations.ts";
 
 export function deadLettersCommands(): Command {
   return commandGroup("dead-letters", "events that were not delivered", [
@@ -21,9 +21,9 @@ export function deadLettersCommands(): Command {
 function listCommand(): Command {
   const command = watchedCommand("list", "list the dead letters, the oldest first")
     .alias("ls")
-    .argument("<destination>", DESTINATION)
+    .argument("<destination>", DESTINATION_HELP)
     .option("--limit <count>", "how many to show, up to 1000", "100");
-  return runs<{ readonly limit: string }>(command, async (run) => {
+  return withAction<{ readonly limit: string }>(command, async (run) => {
     const query = { limit: run.options.limit };
     const listed = await run.client.call<DeadLetterList>(`${destinationPath(run)}/dead-letters`, {
       query,
@@ -46,9 +46,9 @@ function listCommand(): Command {
 
 function resendCommand(): Command {
   const command = withConfirmation(adminCommand("resend", "send dead letters again"))
-    .argument("<destination>", DESTINATION)
+    .argument("<destination>", DESTINATION_HELP)
     .argument("[events...]", "ids of events; all if left out");
-  return runs(withRequestTimeout(command, "5m"), async (run) => {
+  return withAction(withRequestTimeout(command, "5m"), async (run) => {
     const [name, ...named] = run.parameters;
     const ids = named.length === 0 ? undefined : named;
     if (ids === undefined) await run.confirm(`Send all dead letters of ${name} again?`);

@@ -3,22 +3,22 @@ import { urlPath } from "#base/url-path";
 import type { DestinationList, DestinationReply, SentTestEvent } from "#core/api-types/events";
 import {
   adminCommand,
+  type CommandRun,
   changingCommand,
   commandGroup,
-  type Run,
-  runs,
   watchedCommand,
+  withAction,
 } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { readInput } from "../../read-input.ts";
 
 const PATH = "/stet/events/destinations";
-export const DESTINATION = "name of the destination";
+export const DESTINATION_HELP = "name of the destination";
 const SECRET_FILE = "file with the signing secret (whsec_…), or - for stdin; else one is generated";
 
 /** Returns the API path of the destination that the command's first argument names. */
-export function destinationPath({ parameters: [name = ""] }: Run): string {
+export function destinationPath({ parameters: [name = ""] }: CommandRun): string {
   return PATH + urlPath`/${name}`;
 }
 
@@ -33,14 +33,14 @@ export function destinationsCommands(): Command {
 }
 
 function listCommand(): Command {
-  return runs(watchedCommand("list", "list the destinations").alias("ls"), async (run) => {
+  return withAction(watchedCommand("list", "list the destinations").alias("ls"), async (run) => {
     const answer = await run.client.call<DestinationList>(PATH);
     run.report(answer, () =>
       run.table(
         ["NAME", "SENDS TO", "TIMEOUT", "CONCURRENCY", "RETRIES FOR", "RETENTION"],
         answer.destinations.map((each) => [
           each.name,
-          placeOf(each),
+          addressOf(each),
           each.timeout,
           each.concurrency,
           each.retry_for,
@@ -69,7 +69,7 @@ interface SetOptions {
 function setCommand(): Command {
   const collect = (text: string, before: readonly string[] = []) => [...before, text];
   const command = adminCommand("set", "create a destination, or change the given options")
-    .argument("<name>", DESTINATION)
+    .argument("<name>", DESTINATION_HELP)
     .option("--url <url>", "send signed webhooks to this URL")
     .option("--header <name: value>", "add to each request; replaces all earlier ones", collect)
     .option("--secret-file <path>", SECRET_FILE)
@@ -80,7 +80,7 @@ function setCommand(): Command {
     .option("--retry-max-interval <duration>", "longest delay between retries (at first 10m)")
     .option("--retry-for <duration>", "age at which a failing event is given up (at first 1d)")
     .option("--retention <duration>", "how long events and dead letters are kept (at first 7d)");
-  return runs<SetOptions>(command, async (run) => {
+  return withAction<SetOptions>(command, async (run) => {
     const { url, header, kafka, timeout, concurrency, retention, ...options } = run.options;
     const topic = kafka === undefined ? undefined : split(kafka, "/", "--kafka cluster/topic");
     const body = {
@@ -104,14 +104,14 @@ function setCommand(): Command {
       method: "PUT",
       body,
     });
-    const text = `${set.name} sends to ${placeOf(set)}. Handlers send to ${set.service}/send`;
+    const text = `${set.name} sends to ${addressOf(set)}. Handlers send to ${set.service}/send`;
     run.report(set, text + secretLine(set));
   });
 }
 
 function testCommand(): Command {
-  const command = adminCommand("test", "send a test event").argument("<name>", DESTINATION);
-  return runs(command, async (run) => {
+  const command = adminCommand("test", "send a test event").argument("<name>", DESTINATION_HELP);
+  return withAction(command, async (run) => {
     const path = `${destinationPath(run)}/test`;
     const sent = await run.client.call<SentTestEvent>(path, { method: "POST" });
     run.report(sent, `Sent. To see its delivery: stet invocations describe ${sent.event_id}`);
@@ -120,35 +120,38 @@ function testCommand(): Command {
 
 function rotateCommand(): Command {
   const command = adminCommand("rotate-secret", "sign webhooks with a new secret")
-    .argument("<name>", DESTINATION)
+    .argument("<name>", DESTINATION_HELP)
     .option("--secret-file <path>", SECRET_FILE)
     .option("--overlap <duration>", "how long the old secret signs as well", "1d");
-  return runs<{ readonly secretFile?: string; readonly overlap: string }>(command, async (run) => {
-    const { secretFile, overlap } = run.options;
-    const rotated = await run.client.call<DestinationReply>(
-      `${destinationPath(run)}/rotate-secret`,
-      {
-        method: "POST",
-        body: { secret: await readSecret(secretFile), overlap },
-      },
-    );
-    const text = `${rotated.name} has a new secret; the old one signs as well for ${overlap}`;
-    run.report(rotated, text + secretLine(rotated));
-    for (const place of rotated.backups_pending ?? []) {
-      run.note(`A restore from ${place} would still bring the old secret back.`);
-    }
-  });
+  return withAction<{ readonly secretFile?: string; readonly overlap: string }>(
+    command,
+    async (run) => {
+      const { secretFile, overlap } = run.options;
+      const rotated = await run.client.call<DestinationReply>(
+        `${destinationPath(run)}/rotate-secret`,
+        {
+          method: "POST",
+          body: { secret: await readSecret(secretFile), overlap },
+        },
+      );
+      const text = `${rotated.name} has a new secret; the old one signs as well for ${overlap}`;
+      run.report(rotated, text + secretLine(rotated));
+      for (const location of rotated.backups_pending ?? []) {
+        run.note(`A restore from ${location} would still bring the old secret back.`);
+      }
+    },
+  );
 }
 
 function deleteCommand(): Command {
   const command = changingCommand("delete", "delete a destination")
     .alias("rm")
-    .argument("<name>", DESTINATION);
-  return runs(command, async (run) => {
+    .argument("<name>", DESTINATION_HELP);
+  return withAction(command, async (run) => {
     const destination = await run.client.call<DestinationReply>(destinationPath(run));
     const { name } = destination;
     const text = () =>
-      `${name} sends to ${placeOf(destination)}. Without it, handlers that send to it fail and ` +
+      `${name} sends to ${addressOf(destination)}. Without it, handlers that send to it fail and ` +
       "retry, and undelivered events wait";
     if (!(await run.agreeTo({ destination }, text, "Delete this destination?"))) return;
     await run.client.call(destinationPath(run), { method: "DELETE" });
@@ -175,7 +178,7 @@ async function readSecret(path: string | undefined): Promise<string | undefined>
   return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf16le" : "utf8").trim();
 }
 
-function placeOf({ origin, kafka }: DestinationReply): string {
+function addressOf({ origin, kafka }: DestinationReply): string {
   return origin ?? `kafka://${kafka?.cluster}/${kafka?.topic}`;
 }
 

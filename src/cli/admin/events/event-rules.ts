@@ -3,15 +3,15 @@ import { urlPath } from "#base/url-path";
 import type { EventRule, EventRuleList } from "#core/api-types/events";
 import {
   adminCommand,
+  type CommandRun,
   changingCommand,
   commandGroup,
-  type Run,
-  runs,
   watchedCommand,
+  withAction,
 } from "../../command.ts";
 import { notFound, usageError } from "../../operator/operator-error.ts";
 import { splitList } from "../../operator/operator-values.ts";
-import { DESTINATION } from "./destinations.ts";
+import { DESTINATION_HELP } from "./destinations.ts";
 
 const PATH = "/stet/events/rules";
 const RULE = "name of the rule";
@@ -25,7 +25,7 @@ export function eventRulesCommands(): Command {
 }
 
 function listCommand(): Command {
-  return runs(watchedCommand("list", "list the rules").alias("ls"), async (run) => {
+  return withAction(watchedCommand("list", "list the rules").alias("ls"), async (run) => {
     const rules = await readRules(run);
     run.report({ rules }, () =>
       run.table(
@@ -58,7 +58,7 @@ function setCommand(): Command {
   const command = adminCommand("set", "create or replace a rule")
     .argument("<name>", RULE)
     .argument("<handler>", "Service/handler, Service for all its handlers, or * for all services")
-    .requiredOption("--to <destination>", DESTINATION)
+    .requiredOption("--to <destination>", DESTINATION_HELP)
     .option(
       "--on <outcomes>",
       `any of ${OUTCOMES.join(", ")}, with commas; the first two if left out`,
@@ -66,7 +66,7 @@ function setCommand(): Command {
     )
     .option("--no-result", "leave out results and the texts of errors")
     .option("--force", "accept a handler that is not registered yet");
-  return runs<SetOptions>(command, async (run) => {
+  return withAction<SetOptions>(command, async (run) => {
     const { to: destination, on, result, force } = run.options;
     const [service, handler] = (run.parameters[1] ?? "").split(/\/(.*)/);
     const body = {
@@ -92,7 +92,7 @@ function outcomesOf(texts: readonly string[]): readonly string[] {
 
 function deleteCommand(): Command {
   const command = changingCommand("delete", "delete a rule").alias("rm").argument("<name>", RULE);
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const [name] = run.parameters;
     const rule = (await readRules(run)).find((each) => each.name === name);
     if (rule === undefined) {
@@ -104,11 +104,11 @@ function deleteCommand(): Command {
   });
 }
 
-async function readRules({ client }: Run): Promise<readonly EventRule[]> {
+async function readRules({ client }: CommandRun): Promise<readonly EventRule[]> {
   return (await client.call<EventRuleList>(PATH)).rules;
 }
 
-function pathOf({ parameters: [name = ""] }: Run): string {
+function pathOf({ parameters: [name = ""] }: CommandRun): string {
   return PATH + urlPath`/${name}`;
 }
 

@@ -7,7 +7,7 @@ const FAILING = ["backing-off", "paused"];
  * Returns a line of advice for each error code of the invocations that are failing or paused. Other
  * invocations are skipped, since they keep their last error code after recovering.
  */
-export function adviceOn(rows: readonly InvocationRow[]): readonly string[] {
+export function adviceOnFailures(rows: readonly InvocationRow[]): readonly string[] {
   const failing = rows.filter(({ status }) => FAILING.includes(status));
   const codes = new Set(failing.map((row) => row.last_failure_error_code));
   return [...codes].flatMap((code) => {

@@ -4,22 +4,29 @@ import type { Command } from "commander";
 import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
 import type { InvocationView } from "#core/api-types/views";
-import { changingCommand, type Run, runs } from "../../command.ts";
+import { type CommandRun, changingCommand, withAction } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { type ScopeOptions, tableWithScopes, withScope } from "../scope-option.ts";
 import { changeMany } from "./change-many.ts";
 import {
-  type Choice,
-  type Chosen,
-  choiceOf,
-  findChosen,
-  meaningsOf,
+  filtersOfSelection,
+  findSelected,
+  type InvocationSelection,
   nothingFound,
+  parseSelection,
+  type SelectedInvocation,
 } from "./chosen-invocations.ts";
 import { countByCause } from "./count-causes.ts";
-import { CANCEL, countOf, KILL, questionOf, VERBS, type Verb } from "./verb.ts";
+import {
+  CANCEL,
+  formatInvocationCount,
+  INVOCATION_ACTIONS,
+  type InvocationAction,
+  KILL,
+  promptFor,
+} from "./verb.ts";
 
-export interface ChangeOptions extends ScopeOptions {
+export interface ChangeInvocationsOptions extends ScopeOptions {
   readonly limit?: string;
   readonly perSecond: string;
   readonly kill?: true;
@@ -35,7 +42,7 @@ const UNCOUNTED_MAX = 10;
 const CONCURRENCY = 32;
 
 export function changeInvocationsCommands(): Command[] {
-  return VERBS.map((verb) => {
+  return INVOCATION_ACTIONS.map((verb) => {
     const command = changingCommand(verb.name, verb.description)
       .argument("<query...>", QUERY)
       .option("--limit <count>", "at most this many instead of all")
@@ -46,24 +53,27 @@ export function changeInvocationsCommands(): Command[] {
     if (verb.name === "resume") {
       command.option("--deployment <id>", "continue on this deployment; also latest, or keep");
     }
-    return runs<ChangeOptions>(withScope(command), (run) => {
+    return withAction<ChangeInvocationsOptions>(withScope(command), (run) => {
       return change(run, run.options.kill === true ? KILL : verb);
     });
   });
 }
 
-interface Outcome extends Chosen {
+interface Outcome extends SelectedInvocation {
   readonly new_invocation_id?: string;
   readonly error?: string;
 }
 
-async function change(run: Run<ChangeOptions>, verb: Verb): Promise<0 | 1> {
+async function change(
+  run: CommandRun<ChangeInvocationsOptions>,
+  verb: InvocationAction,
+): Promise<0 | 1> {
   const { options } = run;
   const given =
     options.limit === undefined ? undefined : parseCount(options.limit, { min: 1, name: "limit" });
   const limit = given ?? FEW_MAX + 1;
-  const choice = await choiceOf(run);
-  const chosen = await findChosen(run, { choice, verb, limit });
+  const choice = await parseSelection(run);
+  const chosen = await findSelected(run, { choice, verb, limit });
   if (chosen.length === 0) throw nothingFound(run, verb);
   if (choice.kind === "query" && new Set(chosen.map(({ scope }) => scope)).size > 1) {
     run.note(`${choice.query} is in several scopes: --scope or --no-scope chooses one`);
@@ -75,8 +85,8 @@ async function change(run: Run<ChangeOptions>, verb: Verb): Promise<0 | 1> {
   const causes = isCounted ? await countByCause(run, wordsOf(choice, verb, found)) : "";
   const list = () =>
     tableWithScopes(run, ["ID", "TARGET"], found, (each) => [each.id, each.target]) + causes;
-  const question = questionOf(verb, found.length);
-  if (!(await run.agreeTo({ invocations: found }, list, question))) return 0;
+  const prompt = promptFor(verb, found.length);
+  if (!(await run.agreeTo({ invocations: found }, list, prompt))) return 0;
   const outcomes = await applyToAll(run, verb, found);
   const failed = outcomes.filter((outcome) => outcome.error !== undefined);
   run.report({ invocations: outcomes }, () => describe(run, verb, outcomes));
@@ -89,7 +99,10 @@ async function change(run: Run<ChangeOptions>, verb: Verb): Promise<0 | 1> {
  * Leaves out calls that took their result from a group's run if that run is restarted too, since it
  * repeats their work.
  */
-async function withoutAnswered(run: Run, chosen: readonly Chosen[]): Promise<readonly Chosen[]> {
+async function withoutAnswered(
+  run: CommandRun,
+  chosen: readonly SelectedInvocation[],
+): Promise<readonly SelectedInvocation[]> {
   const [all, answered] = [new Set(chosen.map(({ id }) => id)), new Set<string>()];
   await forEachLimited(all.size > 1 ? chosen : [], CONCURRENCY, async ({ id }) => {
     const view = await run.client.find<InvocationView>(urlPath`/stet/invocations/${id}`);
@@ -104,17 +117,25 @@ async function withoutAnswered(run: Run, chosen: readonly Chosen[]): Promise<rea
  * Converts a selection to filter words. The first match shows whether `a/b` meant a handler or a
  * key.
  */
-function wordsOf(choice: Choice, verb: Verb, [first]: readonly Chosen[]): string {
+function wordsOf(
+  choice: InvocationSelection,
+  verb: InvocationAction,
+  [first]: readonly SelectedInvocation[],
+): string {
   if (choice.kind === "words") return `${choice.show} ${verb.words}`;
-  const meanings = meaningsOf(choice);
+  const meanings = filtersOfSelection(choice);
   return `${meanings.at(first?.target === choice.query ? 0 : -1)} ${verb.words}`;
 }
 
-function describe(run: Run<ChangeOptions>, verb: Verb, outcomes: readonly Outcome[]): string {
+function describe(
+  run: CommandRun<ChangeInvocationsOptions>,
+  verb: InvocationAction,
+  outcomes: readonly Outcome[],
+): string {
   const done = outcomes.filter((outcome) => outcome.error === undefined);
   const renewed = done.filter((outcome) => outcome.new_invocation_id !== undefined);
   const remark = verb.remark === undefined || done.length === 0 ? "" : `; ${verb.remark}`;
-  const parts = [`${verb.done} ${countOf(done.length)}${remark}`];
+  const parts = [`${verb.done} ${formatInvocationCount(done.length)}${remark}`];
   if (renewed.length > 0) {
     const rows = renewed.map((each) => [each.id, each.new_invocation_id]);
     parts.push(run.table(["OLD ID", "NEW ID"], rows));
@@ -123,9 +144,9 @@ function describe(run: Run<ChangeOptions>, verb: Verb, outcomes: readonly Outcom
 }
 
 async function applyToAll(
-  { client, options, terminal }: Run<ChangeOptions>,
-  verb: Verb,
-  found: readonly Chosen[],
+  { client, options, terminal }: CommandRun<ChangeInvocationsOptions>,
+  verb: InvocationAction,
+  found: readonly SelectedInvocation[],
 ): Promise<readonly Outcome[]> {
   const outcomes: Outcome[] = [...found];
   const query = { deployment: options.deployment };

@@ -1,21 +1,21 @@
 /** Changes a large number of invocations with a bulk operation on the server. */
 import type { Operation, OperationBody, OperationPreview } from "#core/api-types/bulk";
-import type { Run } from "../../command.ts";
+import type { CommandRun } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { tableWithScopes } from "../scope-option.ts";
-import type { ChangeOptions } from "./change-invocations.ts";
-import { type Choice, wordsFor } from "./chosen-invocations.ts";
+import type { ChangeInvocationsOptions } from "./change-invocations.ts";
+import { bulkFilterFor, type InvocationSelection } from "./chosen-invocations.ts";
 import { countByCause } from "./count-causes.ts";
 import { describeOperation, followOperation, OPERATIONS_PATH } from "./follow-operation.ts";
 import { listPage } from "./list-page.ts";
 import { printTarget } from "./print-about.ts";
-import { countOf, questionOf, type Verb } from "./verb.ts";
+import { formatInvocationCount, type InvocationAction, promptFor } from "./verb.ts";
 
 /** Previews the operation, prompts for confirmation, starts it, and waits until it has finished. */
 export async function changeMany(
-  run: Run<ChangeOptions>,
-  verb: Verb,
-  choice: Choice,
+  run: CommandRun<ChangeInvocationsOptions>,
+  verb: InvocationAction,
+  choice: InvocationSelection,
 ): Promise<0 | 1> {
   const { client, options } = run;
   const perSecond = parseCount(options.perSecond, { min: 1, name: "pace" });
@@ -25,12 +25,12 @@ export async function changeMany(
     const body = { verb: verb.name, show, dry_run: true } satisfies OperationBody;
     return client.call<OperationPreview>(OPERATIONS_PATH, { method: "POST", body });
   };
-  const show = await wordsFor(choice, verb, async (words) => (await preview(words)).matching);
-  const foreseen = await preview(show);
+  const show = await bulkFilterFor(choice, verb, async (words) => (await preview(words)).matching);
+  const previewed = await preview(show);
   const causes = await countByCause(run, show);
-  const text = () => describePreview(run, foreseen) + causes;
-  const { matching } = foreseen;
-  if (!(await run.agreeTo({ ...foreseen, show }, text, questionOf(verb, matching)))) return 0;
+  const text = () => describePreview(run, previewed) + causes;
+  const { matching } = previewed;
+  if (!(await run.agreeTo({ ...previewed, show }, text, promptFor(verb, matching)))) return 0;
   const body: OperationBody = {
     verb: verb.name,
     show,
@@ -50,19 +50,19 @@ export async function changeMany(
  * Whether a refusal only means that the invocation ended before the operation reached it. That is
  * normal among thousands, and not a failure.
  */
-function isOver({ name }: Verb, code: string): boolean {
+function isOver({ name }: InvocationAction, code: string): boolean {
   if (code === "INVOCATION_NOT_FOUND") return name !== "resume" && name !== "restart-as-new";
   return code === "INVOCATION_ALREADY_COMPLETED" && (name === "cancel" || name === "kill");
 }
 
 function describePreview(
-  run: Run<ChangeOptions>,
+  run: CommandRun<ChangeInvocationsOptions>,
   { matching, examples, refusals }: OperationPreview,
 ): string {
   const rest = matching - examples.length;
   return [
     tableWithScopes(run, ["ID", "TARGET"], examples, (each) => [each.id, printTarget(each)]),
-    `and ${rest} more: ${countOf(matching)} in all`,
+    `and ${rest} more: ${formatInvocationCount(matching)} in all`,
     ...refusals.map(({ count, reason }) => `${count} of them would be refused: ${reason}`),
   ].join("\n");
 }

@@ -1,7 +1,7 @@
 /** Finds the invocations that a command should change. */
 import { urlPath } from "#base/url-path";
 import { parseFilter } from "#core/filter-words/index";
-import type { Run } from "../../command.ts";
+import type { CommandRun } from "../../command.ts";
 import { notFound, type OperatorError, usageError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 import {
@@ -12,19 +12,19 @@ import {
   scopeChoiceOf,
   scopeWords,
 } from "../scope-option.ts";
-import { conditionOfQuery, joinWords, meaningsOfQuery } from "./invocation-filter.ts";
+import { conditionOfQuery, filtersOfQuery, joinFilterWords } from "./invocation-filter.ts";
 import { listPage } from "./list-page.ts";
 import { printTarget } from "./print-about.ts";
-import type { Verb } from "./verb.ts";
+import type { InvocationAction } from "./verb.ts";
 
 /** The invocations that a command's arguments select. */
-export type Choice =
+export type InvocationSelection =
   /** An ID, a service or part of a target, in the syntax of Restate's CLI. */
   | { readonly kind: "query"; readonly query: string; readonly scope: ScopeChoice }
   /** Filter words, as in `stet invocations list`. */
   | { readonly kind: "words"; readonly show: string };
 
-export interface Chosen {
+export interface SelectedInvocation {
   readonly id: string;
   readonly target: string;
   readonly scope?: string | undefined;
@@ -37,15 +37,18 @@ const PAGE_MAX = 500;
  * Decides whether the arguments are filter words or a query in the syntax of Restate's CLI.
  * @throws OperatorError
  */
-export async function choiceOf(run: Run<ScopeOptions>): Promise<Choice> {
+export async function parseSelection(run: CommandRun<ScopeOptions>): Promise<InvocationSelection> {
   const { parameters: words, client } = run;
   const scope = scopeChoiceOf(run);
-  const byWords = (show: string): Choice => ({ kind: "words", show: within(show, scope) });
+  const byWords = (show: string): InvocationSelection => ({
+    kind: "words",
+    show: within(show, scope),
+  });
   const [first = ""] = words;
   if (words.length > 1 && words.every((word) => ID.test(word))) {
     return byWords(`id:${words.join(",")}`);
   }
-  const parsed = parseFilter(joinWords(words));
+  const parsed = parseFilter(joinFilterWords(words));
   const [term] = parsed.ok ? parsed.terms : [];
   const hasWords = words.length > 1 || /^-?[a-z]+:/i.test(first);
   // A service may have the name of a state, such as `failed`.
@@ -56,7 +59,7 @@ export async function choiceOf(run: Run<ScopeOptions>): Promise<Choice> {
   if (term === undefined) {
     throw usageError("The arguments are empty: for all that have not ended, say unfinished");
   }
-  return byWords(joinWords(words));
+  return byWords(joinFilterWords(words));
 }
 
 function within(show: string, scope: ScopeChoice): string {
@@ -64,8 +67,11 @@ function within(show: string, scope: ScopeChoice): string {
 }
 
 /** Returns filter words for each possible meaning of a query. */
-export function meaningsOf({ query, scope }: Choice & { readonly kind: "query" }): string[] {
-  return meaningsOfQuery(query).map((words) => within(words, scope));
+export function filtersOfSelection({
+  query,
+  scope,
+}: InvocationSelection & { readonly kind: "query" }): string[] {
+  return filtersOfQuery(query).map((words) => within(words, scope));
 }
 
 async function isNoService(name: string, client: AdminClient): Promise<boolean> {
@@ -73,12 +79,20 @@ async function isNoService(name: string, client: AdminClient): Promise<boolean> 
 }
 
 /** Returns up to `limit` selected invocations that the verb applies to. */
-export async function findChosen(
-  run: Pick<Run, "client" | "environment" | "note">,
-  { choice, verb, limit }: { readonly choice: Choice; readonly verb: Verb; readonly limit: number },
-): Promise<readonly Chosen[]> {
+export async function findSelected(
+  run: Pick<CommandRun, "client" | "environment" | "note">,
+  {
+    choice,
+    verb,
+    limit,
+  }: {
+    readonly choice: InvocationSelection;
+    readonly verb: InvocationAction;
+    readonly limit: number;
+  },
+): Promise<readonly SelectedInvocation[]> {
   if (choice.kind === "words") return findByWords(run, `${choice.show} ${verb.words}`, limit);
-  return run.client.rows<Chosen>(
+  return run.client.rows<SelectedInvocation>(
     `SELECT id, target, scope FROM sys_invocation_status ` +
       `WHERE ${conditionOfQuery(choice.query)}${andScope(choice.scope)} ` +
       `AND ${verb.statuses} LIMIT ${limit}`,
@@ -86,11 +100,11 @@ export async function findChosen(
 }
 
 async function findByWords(
-  run: Pick<Run, "client" | "environment" | "note">,
+  run: Pick<CommandRun, "client" | "environment" | "note">,
   show: string,
   limit: number,
-): Promise<readonly Chosen[]> {
-  const found: Chosen[] = [];
+): Promise<readonly SelectedInvocation[]> {
+  const found: SelectedInvocation[] = [];
   let after: string | undefined;
   do {
     const rest = Math.min(PAGE_MAX, limit - found.length);
@@ -109,13 +123,13 @@ async function findByWords(
  * @param countAll counts the invocations that match filter words
  * @throws OperatorError if several meanings of the query have matches
  */
-export async function wordsFor(
-  choice: Choice,
-  verb: Verb,
+export async function bulkFilterFor(
+  choice: InvocationSelection,
+  verb: InvocationAction,
   countAll: (show: string) => Promise<number>,
 ): Promise<string> {
   if (choice.kind === "words") return `${choice.show} ${verb.words}`;
-  const meanings = meaningsOf(choice).map((words) => `${words} ${verb.words}`);
+  const meanings = filtersOfSelection(choice).map((words) => `${words} ${verb.words}`);
   const [only = ""] = meanings;
   if (meanings.length === 1) return only;
   const counts = await Promise.all(meanings.map(countAll));
@@ -125,7 +139,10 @@ export async function wordsFor(
 }
 
 /** Builds the error for a selection that matches no invocation. */
-export function nothingFound(run: Run<ScopeOptions>, { otherwise }: Verb): OperatorError {
+export function nothingFound(
+  run: CommandRun<ScopeOptions>,
+  { otherwise }: InvocationAction,
+): OperatorError {
   const text = inScope(`No invocation fits "${run.parameters.join(" ")}"`, run.options.scope);
   return notFound(text, otherwise, "INVOCATION_NOT_FOUND");
 }

@@ -2,7 +2,7 @@
 
 import type { InvocationList, ProblemCause, Summary } from "#core/api-types/lists";
 import { STATES } from "#core/filter-words/index";
-import type { Run } from "../../command.ts";
+import type { CommandRun } from "../../command.ts";
 
 /**
  * Maximum number of causes per state, since each costs a query. The remaining invocations are
@@ -14,7 +14,7 @@ const CAUSES_MAX = 30;
  * Returns a table that counts the matching invocations by cause. Returns an empty string with
  * `--json`, or while the node's index is not ready.
  */
-export async function countByCause(run: Run, show: string): Promise<string> {
+export async function countByCause(run: CommandRun, show: string): Promise<string> {
   const { client, options, terminal } = run;
   if (options.json === true) return "";
   const summary = await client.find<Summary>("/stet/summary");

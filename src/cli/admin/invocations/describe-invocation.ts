@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import type { HoldView, InvocationView } from "#core/api-types/views";
-import { type Run, runs, watchedCommand } from "../../command.ts";
+import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
 import { notFound, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { payloadFields, printPayload } from "../calls/payloads.ts";
@@ -15,15 +15,16 @@ import {
   scopeChoiceOf,
   withScope,
 } from "../scope-option.ts";
-import { literal } from "../sql-text.ts";
-import { adviceOn } from "./advice.ts";
+import { sqlLiteral } from "../sql-text.ts";
+import { adviceOnFailures } from "./advice.ts";
 import { conditionOfQuery } from "./invocation-filter.ts";
 import { INVOCATION_COLUMNS, type InvocationRow } from "./invocation-row.ts";
 import { describeStep, JOURNAL_COLUMNS, type JournalRow } from "./journal.ts";
 import { readPayloads, withPayloads } from "./read-payloads.ts";
-import { explainAll, stateOfStatus } from "./reasons.ts";
+import { explainInvocations, stateOfStatus } from "./reasons.ts";
 
-export const SUBJECT = "id of the invocation, or a target such as Order/7 for its newest one";
+export const INVOCATION_ARGUMENT_HELP =
+  "id of the invocation, or a target such as Order/7 for its newest one";
 const STEPS_SHOWN = 100;
 /** The verb that precedes a state in a sentence. All other states take `is`. */
 const VERBS: Readonly<Record<string, string>> = {
@@ -36,49 +37,52 @@ const VERBS: Readonly<Record<string, string>> = {
 export function describeInvocationCommand(): Command {
   const command = watchedCommand("describe", "show an invocation with its last steps")
     .alias("get")
-    .argument("<id>", SUBJECT)
+    .argument("<id>", INVOCATION_ARGUMENT_HELP)
     .option("--payloads", "show its input and its result as well; --json has them anyway")
     .option("--no-payloads", "leave them out of --json");
-  return runs<ScopeOptions & { readonly payloads?: boolean }>(withScope(command), async (run) => {
-    const found = await findInvocation(run);
-    const view = await run.client.find<InvocationView>(urlPath`/stet/invocations/${found.id}`);
-    // SQL reports `ingress` as the caller of a handler that runs because its object expires.
-    const row = view?.came_by === "expiry" ? { ...found, invoked_by: "expiry" } : found;
-    const { holds = [], waiting_for = [] } = view ?? {};
-    const holders = waiting_for.flatMap((wait) =>
-      wait.kind === "limit" ? (wait.holders ?? []).map((each) => [wait.path, each] as const) : [],
-    );
-    const steps = await readJournal(run, row.id, STEPS_SHOWN);
-    const { state = stateOfStatus(row.status), reason } =
-      (await explainAll([row], run)).get(row.id) ?? {};
-    const payloads = run.options.payloads ? await readPayloads(run.client, row.id) : [];
-    const fields = payloads.map(([name, bytes]) => payloadFields(name, bytes));
-    const described = Object.assign(
-      { ...row, state, reason, holds, waiting_for, journal: steps },
-      ...fields,
-    );
-    const [json] = run.options.payloads ? [described] : await withPayloads(run, [described]);
-    run.report(json, () =>
-      [
-        `${inScope(row.target, row.scope)} ${VERBS[state] ?? "is"} ${state}. ${reason}`,
-        "",
-        run.table(["FIELD", "VALUE"], fieldsOf(row, holds, run)),
-        ...printHolders(holders, run),
-        "",
-        printSteps(steps, run),
-        ...payloads.flatMap(([name, bytes]) => ["", `The ${name}:`, printPayload(bytes)]),
-        ...(row.last_failure === undefined ? [] : ["", "Last failure:", row.last_failure]),
-        ...adviceOn([row]),
-      ].join("\n"),
-    );
-  });
+  return withAction<ScopeOptions & { readonly payloads?: boolean }>(
+    withScope(command),
+    async (run) => {
+      const found = await findInvocation(run);
+      const view = await run.client.find<InvocationView>(urlPath`/stet/invocations/${found.id}`);
+      // SQL reports `ingress` as the caller of a handler that runs because its object expires.
+      const row = view?.came_by === "expiry" ? { ...found, invoked_by: "expiry" } : found;
+      const { holds = [], waiting_for = [] } = view ?? {};
+      const holders = waiting_for.flatMap((wait) =>
+        wait.kind === "limit" ? (wait.holders ?? []).map((each) => [wait.path, each] as const) : [],
+      );
+      const steps = await readJournal(run, row.id, STEPS_SHOWN);
+      const { state = stateOfStatus(row.status), reason } =
+        (await explainInvocations([row], run)).get(row.id) ?? {};
+      const payloads = run.options.payloads ? await readPayloads(run.client, row.id) : [];
+      const fields = payloads.map(([name, bytes]) => payloadFields(name, bytes));
+      const described = Object.assign(
+        { ...row, state, reason, holds, waiting_for, journal: steps },
+        ...fields,
+      );
+      const [json] = run.options.payloads ? [described] : await withPayloads(run, [described]);
+      run.report(json, () =>
+        [
+          `${inScope(row.target, row.scope)} ${VERBS[state] ?? "is"} ${state}. ${reason}`,
+          "",
+          run.table(["FIELD", "VALUE"], fieldsOf(row, holds, run)),
+          ...printHolders(holders, run),
+          "",
+          printSteps(steps, run),
+          ...payloads.flatMap(([name, bytes]) => ["", `The ${name}:`, printPayload(bytes)]),
+          ...(row.last_failure === undefined ? [] : ["", "Last failure:", row.last_failure]),
+          ...adviceOnFailures([row]),
+        ].join("\n"),
+      );
+    },
+  );
 }
 
 export function journalCommand(): Command {
   const command = watchedCommand("journal", "show the steps of an invocation")
-    .argument("<id>", SUBJECT)
+    .argument("<id>", INVOCATION_ARGUMENT_HELP)
     .option("--limit <count>", "only this many, the last ones");
-  return runs<ScopeOptions & { readonly limit?: string }>(withScope(command), async (run) => {
+  return withAction<ScopeOptions & { readonly limit?: string }>(withScope(command), async (run) => {
     const { limit } = run.options;
     const { id } = await findInvocation(run);
     const max = limit === undefined ? undefined : parseCount(limit, { min: 1, name: "limit" });
@@ -93,7 +97,7 @@ export function journalCommand(): Command {
  * @throws OperatorError if nothing matches, or if the scope is ambiguous and `purpose` is `changes`
  */
 export async function findInvocation(
-  run: Run<ScopeOptions>,
+  run: CommandRun<ScopeOptions>,
   purpose: "shows" | "changes" = "shows",
 ): Promise<InvocationRow> {
   const { client } = run;
@@ -114,32 +118,32 @@ export async function findInvocation(
     throw notFound(text, adviceOnScopes(scopes), "INVOCATION_NOT_FOUND");
   }
   if (choice !== undefined || row.id === query) return row;
-  const own = row.scope === undefined ? "NULL" : literal(row.scope);
+  const own = row.scope === undefined ? "NULL" : sqlLiteral(row.scope);
   const other = await newest(`${condition} AND scope IS DISTINCT FROM ${own}`);
   if (other === undefined || other.scope === row.scope) return row;
-  const text = `${query} has invocations ${placeOf(row)}, and also ${placeOf(other)}`;
+  const text = `${query} has invocations ${describeScope(row)}, and also ${describeScope(other)}`;
   if (purpose === "changes") throw usageError(`${text}: add --scope or --no-scope, or give an id`);
   run.note(`${text}. This is the newest of all: choose with --scope or --no-scope`);
   return row;
 }
 
-function placeOf({ scope }: InvocationRow): string {
+function describeScope({ scope }: InvocationRow): string {
   return scope === undefined ? "outside scopes" : `in the scope ${scope}`;
 }
 
 async function readJournal(
-  { client }: Run,
+  { client }: CommandRun,
   id: string,
   max: number | undefined,
 ): Promise<readonly JournalRow[]> {
   const rows = await client.rows<JournalRow>(
-    `SELECT ${JOURNAL_COLUMNS} FROM sys_journal WHERE id = ${literal(id)} ` +
+    `SELECT ${JOURNAL_COLUMNS} FROM sys_journal WHERE id = ${sqlLiteral(id)} ` +
       `ORDER BY index DESC${max === undefined ? "" : ` LIMIT ${max}`}`,
   );
   return rows.toReversed();
 }
 
-function printSteps(steps: readonly JournalRow[], { table, times }: Run): string {
+function printSteps(steps: readonly JournalRow[], { table, times }: CommandRun): string {
   return table(
     ["#", "STEP", "DETAILS", "WHEN"],
     steps.map((step) => [
@@ -154,7 +158,7 @@ function printSteps(steps: readonly JournalRow[], { table, times }: Run): string
 function fieldsOf(
   row: InvocationRow,
   holds: readonly HoldView[],
-  { times }: Run,
+  { times }: CommandRun,
 ): [string, string | number][] {
   const caller = row.invoked_by_target ?? row.invoked_by;
   const deployment = row.pinned_deployment_id ?? row.last_attempt_deployment_id;

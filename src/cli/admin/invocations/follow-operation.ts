@@ -1,26 +1,26 @@
 /** Shows the progress of a bulk operation until it ends. */
 import { urlPath } from "#base/url-path";
 import type { Operation } from "#core/api-types/bulk";
-import type { Run } from "../../command.ts";
+import type { CommandRun } from "../../command.ts";
 import { OperatorError } from "../../operator/operator-error.ts";
-import { countOf, VERBS } from "./verb.ts";
+import { formatInvocationCount, INVOCATION_ACTIONS } from "./verb.ts";
 
 export const OPERATIONS_PATH = "/stet/operations";
-const LOOK_MS = 500;
+const POLL_MS = 500;
 const EXIT_LEFT = 7;
 
 /**
  * Waits until an operation ends. Ctrl-C stops the waiting, but not the operation.
  * @throws OperatorError after Ctrl-C, with the commands that follow or stop the operation
  */
-export async function followOperation(run: Run, begun: Operation): Promise<Operation> {
+export async function followOperation(run: CommandRun, begun: Operation): Promise<Operation> {
   const { client, environment, terminal } = run;
   const interruption = environment.awaitInterrupt();
   let operation = begun;
   try {
     while (operation.ended_at === null) {
-      terminal.status(progressOf(operation));
-      const next = await Promise.race([interruption.happened, environment.pause(LOOK_MS)]);
+      terminal.status(formatOperationProgress(operation));
+      const next = await Promise.race([interruption.happened, environment.pause(POLL_MS)]);
       if (next === "interrupted") throw leftAlone(operation);
       operation = await client.call<Operation>(OPERATIONS_PATH + urlPath`/${operation.id}`);
     }
@@ -33,16 +33,20 @@ export async function followOperation(run: Run, begun: Operation): Promise<Opera
 
 function leftAlone(operation: Operation): OperatorError {
   const { id } = operation;
-  return new OperatorError("CANCELLED", `The server goes on: ${progressOf(operation)}`, {
-    exitCode: EXIT_LEFT,
-    advice:
-      `\`stet invocations operations follow ${id}\` shows it again, ` +
-      `\`stet invocations operations stop ${id}\` stops it`,
-  });
+  return new OperatorError(
+    "CANCELLED",
+    `The server goes on: ${formatOperationProgress(operation)}`,
+    {
+      exitCode: EXIT_LEFT,
+      advice:
+        `\`stet invocations operations follow ${id}\` shows it again, ` +
+        `\`stet invocations operations stop ${id}\` stops it`,
+    },
+  );
 }
 
 /** Formats the progress of an operation: `12000 of 123456, about 9 min left`. */
-export function progressOf(operation: Operation): string {
+export function formatOperationProgress(operation: Operation): string {
   const { state, tried, matching, per_second: perSecond } = operation;
   if (state === "waiting") return "waits for its turn";
   const leftS = Math.max(matching - tried, 0) / paceOf(operation, perSecond);
@@ -51,16 +55,16 @@ export function progressOf(operation: Operation): string {
 }
 
 /** Estimates invocations per second. The cluster may be slower than the requested rate. */
-function paceOf({ tried, started_at: startedAt }: Operation, asked: number): number {
+function paceOf({ tried, started_at: startedAt }: Operation, requestedRate: number): number {
   const tookS = startedAt === null ? 0 : (Date.now() - Date.parse(startedAt)) / 1_000;
-  return tookS > 2 && tried > 0 ? Math.min(asked, tried / tookS) : asked;
+  return tookS > 2 && tried > 0 ? Math.min(requestedRate, tried / tookS) : requestedRate;
 }
 
 /** Describes the outcome of an operation, with the reasons for any refusals. */
 export function describeOperation(operation: Operation): string {
   const { verb, state, changed, matching, refusals, problem, failed_show: show } = operation;
-  const done = VERBS.find(({ name }) => name === verb)?.done ?? verb;
-  const lines = [`${done} ${countOf(changed)}`];
+  const done = INVOCATION_ACTIONS.find(({ name }) => name === verb)?.done ?? verb;
+  const lines = [`${done} ${formatInvocationCount(changed)}`];
   if (state === "stopped") lines.push(`It was stopped: ${matching} were to be changed`);
   if (problem !== null) lines.push(`It has failed: ${problem}`);
   for (const { count, reason } of refusals) lines.push(`${count} refused: ${reason}`);

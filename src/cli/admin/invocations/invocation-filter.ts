@@ -1,7 +1,7 @@
 /** Converts a command's arguments to SQL conditions and filter words for invocations. */
 import { printWord } from "#core/filter-words/index";
-import { literal } from "../sql-text.ts";
-import { unshield } from "./negated-words.ts";
+import { sqlLiteral } from "../sql-text.ts";
+import { unescapeNegatedWord } from "./negated-words.ts";
 
 const ID = /^inv_\w+$/;
 
@@ -10,18 +10,18 @@ const ID = /^inv_\w+$/;
  * of a service, or the key of an object or workflow.
  */
 export function conditionOfQuery(query: string): string {
-  if (ID.test(query)) return `id = ${literal(query)}`;
+  if (ID.test(query)) return `id = ${sqlLiteral(query)}`;
   const first = query.indexOf("/");
   const last = query.lastIndexOf("/");
-  if (first === -1) return `target_service_name = ${literal(query)}`;
-  const service = `target_service_name = ${literal(query.slice(0, first))}`;
-  const rest = literal(query.slice(first + 1));
+  if (first === -1) return `target_service_name = ${sqlLiteral(query)}`;
+  const service = `target_service_name = ${sqlLiteral(query.slice(0, first))}`;
+  const rest = sqlLiteral(query.slice(first + 1));
   const isHandler = `(target_service_ty = 'service' AND target_handler_name = ${rest})`;
   // The key may contain slashes.
   const isKey = `(target_service_ty <> 'service' AND target_service_key = ${rest})`;
   if (first === last) return `${service} AND (${isHandler} OR ${isKey})`;
-  const key = literal(query.slice(first + 1, last));
-  const handler = literal(query.slice(last + 1));
+  const key = sqlLiteral(query.slice(first + 1, last));
+  const handler = sqlLiteral(query.slice(last + 1));
   const isBoth = `(target_service_key = ${key} AND target_handler_name = ${handler})`;
   return `${service} AND (${isBoth} OR ${isKey})`;
 }
@@ -30,7 +30,7 @@ export function conditionOfQuery(query: string): string {
  * Converts an ID, a service, or part of a target to filter words, with one string for each possible
  * meaning.
  */
-export function meaningsOfQuery(query: string): readonly string[] {
+export function filtersOfQuery(query: string): readonly string[] {
   if (ID.test(query)) return [printWord("id", [query])];
   const first = query.indexOf("/");
   const last = query.lastIndexOf("/");
@@ -43,8 +43,8 @@ export function meaningsOfQuery(query: string): readonly string[] {
 }
 
 /** Joins arguments into a filter, and restores the quotes that the shell removed. */
-export function joinWords(words: readonly string[]): string {
-  return words.map(unshield).map(quoteAgain).join(" ");
+export function joinFilterWords(words: readonly string[]): string {
+  return words.map(unescapeNegatedWord).map(quoteAgain).join(" ");
 }
 
 /** Quotes a value with spaces: the shell passes `step:"call bank"` without its quotes. */

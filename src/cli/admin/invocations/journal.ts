@@ -1,6 +1,6 @@
 /** Formats journal entries for display. */
 import { CANCEL_SIGNAL } from "#core/model/index";
-import type { Times } from "../times.ts";
+import type { TimeFormatter } from "../times.ts";
 
 export interface JournalRow {
   readonly id: string;
@@ -15,46 +15,49 @@ export interface JournalRow {
 /** The SELECT list for a `JournalRow`. */
 export const JOURNAL_COLUMNS = "id, index, entry_type, name, appended_at, entry_lite_json";
 
-type Facts = Readonly<Record<string, unknown>>;
+type EntryFields = Readonly<Record<string, unknown>>;
 
 /**
  * Describes an entry of any kind by its fields, such as the target of a call or the end of a sleep.
  */
-export function describeStep(row: JournalRow, times: Times): string {
-  const { name = row.name, ty: _, ...facts } = factsOf(row);
-  const said = Object.entries(facts).map(([field, value]) => printFact(field, value, times));
+export function describeStep(row: JournalRow, times: TimeFormatter): string {
+  const { name = row.name, ty: _, ...fields } = fieldsOf(row);
+  const said = Object.entries(fields).map(([field, value]) => printField(field, value, times));
   return [name && `"${String(name)}"`, ...said].filter((part) => part).join(" ");
 }
 
-function printFact(field: string, value: unknown, times: Times): string | undefined {
+function printField(field: string, value: unknown, times: TimeFormatter): string | undefined {
   if (typeof value === "number") {
     return field.endsWith("_time") && value > 0 ? `until ${untilText(value, times)}` : undefined;
   }
-  if (typeof value !== "string") return printNamed(value as Facts);
+  if (typeof value !== "string") return printNamed(value as EntryFields);
   if (field === "key") return `"${value}"`;
   return field === "result" ? value.replace(/\B[A-Z]/g, " $&").toLowerCase() : value;
 }
 
-function untilText(atMs: number, times: Times): string {
+function untilText(atMs: number, times: TimeFormatter): string {
   const at = new Date(atMs).toISOString();
   return `${at.slice(0, 19).replace("T", " ")}Z (${times.at(at)})`;
 }
 
 /** Returns the fields of an entry, which the JSON nests under the entry's kind. */
-function factsOf({ entry_lite_json: text = "{}" }: JournalRow): Facts {
-  const parsed = JSON.parse(text) as { readonly Command?: Facts; readonly Notification?: Facts };
+function fieldsOf({ entry_lite_json: text = "{}" }: JournalRow): EntryFields {
+  const parsed = JSON.parse(text) as {
+    readonly Command?: EntryFields;
+    readonly Notification?: EntryFields;
+  };
   const [inner] = Object.values(parsed.Command ?? {});
-  return (inner ?? parsed.Notification ?? {}) as Facts;
+  return (inner ?? parsed.Notification ?? {}) as EntryFields;
 }
 
 /** Formats a reference to another invocation, a handler or a signal. */
-function printNamed(value: Facts): string | undefined {
+function printNamed(value: EntryFields): string | undefined {
   const [[kind = "", named] = []] = Object.entries(value);
   if (typeof named === "string") return named;
   if (typeof named === "number") {
     return kind.endsWith("Index") && named === CANCEL_SIGNAL ? "cancel" : undefined;
   }
-  const { name, service_name, key, service_key, handler, service_handler } = named as Facts;
+  const { name, service_name, key, service_key, handler, service_handler } = named as EntryFields;
   const parts = [name ?? service_name, key ?? service_key, handler ?? service_handler];
   return parts.filter((part) => part !== undefined && part !== null).join("/");
 }

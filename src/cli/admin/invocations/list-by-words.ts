@@ -2,10 +2,10 @@
 
 import type { InvocationList, ListedInvocation } from "#core/api-types/lists";
 import { parseFilter, printWord } from "#core/filter-words/index";
-import type { Run } from "../../command.ts";
+import type { CommandRun } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { type ScopeOptions, scopeChoiceOf, scopeWords, tableWithScopes } from "../scope-option.ts";
-import { joinWords, meaningsOfQuery } from "./invocation-filter.ts";
+import { filtersOfQuery, joinFilterWords } from "./invocation-filter.ts";
 import { listPage } from "./list-page.ts";
 import { printTarget } from "./print-about.ts";
 import { withPayloads } from "./read-payloads.ts";
@@ -28,11 +28,11 @@ export interface ListOptions extends ScopeOptions {
 
 const PAGE_MAX = 500;
 /** The note for an empty list that excludes completed invocations. */
-export const NONE_UNDER_WAY = "None is under way: --all also shows those that have ended";
+export const NONE_UNFINISHED_NOTE = "None is under way: --all also shows those that have ended";
 const FAILURES = ["failed", "cancelled", "killed"];
 
 /** Prints the invocations that match all filter words and options. */
-export async function listByWords(run: Run<ListOptions>, limit: number): Promise<0> {
+export async function listByWords(run: CommandRun<ListOptions>, limit: number): Promise<0> {
   const { options } = run;
   const sort = options.oldestFirst === true ? "oldest" : "newest";
   const invocations: ListedInvocation[] = [];
@@ -59,7 +59,7 @@ export async function listByWords(run: Run<ListOptions>, limit: number): Promise
       each.sentence,
     ]),
   );
-  if (invocations.length === 0 && show.endsWith(" unfinished")) run.note(NONE_UNDER_WAY);
+  if (invocations.length === 0 && show.endsWith(" unfinished")) run.note(NONE_UNFINISHED_NOTE);
   if (page?.search_notice !== undefined) run.note(page.search_notice);
   if (next_page !== null) run.note(`These are ${invocations.length} of ${count}: add --limit`);
   return 0;
@@ -70,18 +70,18 @@ export async function listByWords(run: Run<ListOptions>, limit: number): Promise
  * target such as `Order/7`.
  */
 function meaningsOf(parameters: readonly string[]): readonly string[] {
-  const words = joinWords(parameters);
+  const words = joinFilterWords(parameters);
   const [only = ""] = parameters;
   const parsed = parseFilter(words);
   const isText = parsed.ok && parameters.length === 1 && parsed.terms[0]?.field === "text";
-  return isText && !only.startsWith("-") ? [words, ...meaningsOfQuery(only)] : [words];
+  return isText && !only.startsWith("-") ? [words, ...filtersOfQuery(only)] : [words];
 }
 
 /**
  * Combines filter words and options into one filter. It excludes completed invocations, unless it
  * has a state or `--all` is set.
  */
-function filterOf({ options }: Run<ListOptions>, given: string): string {
+function filterOf({ options }: CommandRun<ListOptions>, given: string): string {
   if (options.zombie === true || options.virtualObjectsOnly === true) {
     throw usageError("--zombie and --virtual-objects-only do not go with filter words");
   }

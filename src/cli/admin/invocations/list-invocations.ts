@@ -1,15 +1,15 @@
 import { type Command, Option } from "commander";
 import { STATE_WORDS, STATES } from "#core/filter-words/index";
-import { type Run, runs, watchedCommand } from "../../command.ts";
+import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { scopeChoiceOf, scopeCondition, tableWithScopes, withScope } from "../scope-option.ts";
-import { isOneOf, whereAll } from "../sql-text.ts";
-import { adviceOn } from "./advice.ts";
+import { sqlOneOf, whereAll } from "../sql-text.ts";
+import { adviceOnFailures } from "./advice.ts";
 import { INVOCATION_COLUMNS, type InvocationRow } from "./invocation-row.ts";
-import { type ListOptions, listByWords, NONE_UNDER_WAY } from "./list-by-words.ts";
+import { type ListOptions, listByWords, NONE_UNFINISHED_NOTE } from "./list-by-words.ts";
 import { withPayloads } from "./read-payloads.ts";
-import { explainAll } from "./reasons.ts";
+import { explainInvocations } from "./reasons.ts";
 
 /** Matches the statuses of SQL. Any other `--status` value is a filter word. */
 const STATUSES = /^(?:scheduled|pending|ready|running|suspended|backing-off|completed|paused)$/;
@@ -41,10 +41,10 @@ export function listInvocationsCommand(): Command {
     .option("--oldest-first", "the oldest first instead of the newest")
     .option("--limit <count>", "so many at most", "100")
     .option("--no-payloads", "leave inputs and results out of --json");
-  return runs<ListOptions>(withScope(command), listInvocations);
+  return withAction<ListOptions>(withScope(command), listInvocations);
 }
 
-async function listInvocations(run: Run<ListOptions>): Promise<0> {
+async function listInvocations(run: CommandRun<ListOptions>): Promise<0> {
   const { client, options, times } = run;
   const limit = parseCount(options.limit, { min: 1, name: "limit" });
   const { status = [] } = options;
@@ -61,7 +61,7 @@ async function listInvocations(run: Run<ListOptions>): Promise<0> {
       `ORDER BY created_at ${order}, id LIMIT ${limit + 1}`,
   );
   const rows = found.slice(0, limit);
-  const explained = await explainAll(rows, run);
+  const explained = await explainInvocations(rows, run);
   const listed = rows.map((row) => ({ ...row, ...explained.get(row.id) }));
   const invocations = await withPayloads(run, listed);
   run.report({ invocations, has_more: found.length > limit }, () =>
@@ -69,31 +69,31 @@ async function listInvocations(run: Run<ListOptions>): Promise<0> {
       return [row.id, row.target, row.state, times.at(row.created_at), row.reason];
     }),
   );
-  for (const line of adviceOn(rows)) run.note(line);
-  if (found.length === 0 && options.all !== true) run.note(NONE_UNDER_WAY);
+  for (const line of adviceOnFailures(rows)) run.note(line);
+  if (found.length === 0 && options.all !== true) run.note(NONE_UNFINISHED_NOTE);
   if (found.length > limit) run.note(`There are more than ${limit}: add --limit, or filter words`);
   return 0;
 }
 
-function conditionsOf({ options }: Run<ListOptions>): (string | undefined)[] {
+function conditionsOf({ options }: CommandRun<ListOptions>): (string | undefined)[] {
   const { service, handler, key, status, deployment, dp = [], completionResult } = options;
   const isFiltered = status !== undefined || completionResult !== undefined;
   const deployments = [...(deployment ?? []), ...dp];
   const registered = "SELECT id FROM sys_deployment";
   return [
-    service && isOneOf("target_service_name", service),
-    handler && isOneOf("target_handler_name", handler),
-    key && isOneOf("target_service_key", key),
+    service && sqlOneOf("target_service_name", service),
+    handler && sqlOneOf("target_handler_name", handler),
+    key && sqlOneOf("target_service_key", key),
     scopeCondition(scopeChoiceOf({ options })),
     deployments.length === 0
       ? undefined
-      : `(${isOneOf("pinned_deployment_id", deployments)} OR ` +
-        `${isOneOf("last_attempt_deployment_id", deployments)})`,
+      : `(${sqlOneOf("pinned_deployment_id", deployments)} OR ` +
+        `${sqlOneOf("last_attempt_deployment_id", deployments)})`,
     options.virtualObjectsOnly && "target_service_ty = 'virtual_object'",
     options.zombie &&
       `(pinned_deployment_id IS NOT NULL AND pinned_deployment_id NOT IN (${registered}))`,
     completionResult && `status = 'completed' AND completion_result = '${completionResult}'`,
-    status && options.all !== true ? isOneOf("status", status) : undefined,
+    status && options.all !== true ? sqlOneOf("status", status) : undefined,
     isFiltered || options.all === true ? undefined : "status <> 'completed'",
   ];
 }

@@ -1,5 +1,5 @@
 import type { InvocationList } from "#core/api-types/lists";
-import type { Run } from "../../command.ts";
+import type { CommandRun } from "../../command.ts";
 import type { AdminRequest } from "../admin-client.ts";
 
 /** Polling interval while the index is being built. */
@@ -8,13 +8,13 @@ const PAUSE_MS = 500;
  * The `behind_since` that was last reported for a client, so that a command with many requests
  * warns only once.
  */
-const noted = new WeakMap<Run["client"], string>();
+const noted = new WeakMap<CommandRun["client"], string>();
 
-type Asker = Pick<Run, "client" | "environment" | "note">;
+type RequestContext = Pick<CommandRun, "client" | "environment" | "note">;
 type Query = NonNullable<AdminRequest["query"]>;
 
-export function listPage(run: Asker, query: Query): Promise<InvocationList> {
-  return askIndex(run, "/stet/invocations", query);
+export function listPage(run: RequestContext, query: Query): Promise<InvocationList> {
+  return queryIndex(run, "/stet/invocations", query);
 }
 
 /**
@@ -22,8 +22,8 @@ export function listPage(run: Asker, query: Query): Promise<InvocationList> {
  * builds the index at the first query after a start, and until then responses cover only some
  * invocations.
  */
-export async function askIndex<T extends Pick<InvocationList, "indexing" | "behind_since">>(
-  run: Asker,
+export async function queryIndex<T extends Pick<InvocationList, "indexing" | "behind_since">>(
+  run: RequestContext,
   path: string,
   query: Query = {},
 ): Promise<T> {

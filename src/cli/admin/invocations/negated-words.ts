@@ -23,11 +23,11 @@ const NEGATED = new RegExp(
 /**
  * Prefixes negated filter words with a space, so that the parser does not treat them as options.
  */
-export function shieldNegated(words: readonly string[]): string[] {
+export function escapeNegatedWords(words: readonly string[]): string[] {
   return words.map((word) => (NEGATED.test(word) ? ` ${word}` : word));
 }
 
-/** Removes the space that `shieldNegated` added. */
-export function unshield(word: string): string {
+/** Removes the space that `escapeNegatedWords` added. */
+export function unescapeNegatedWord(word: string): string {
   return word.startsWith(" -") ? word.slice(1) : word;
 }

@@ -1,12 +1,12 @@
 import { Argument, type Command } from "commander";
 import { urlPath } from "#base/url-path";
 import type { Operation, OperationList } from "#core/api-types/bulk";
-import { adminCommand, commandGroup, runs } from "../../command.ts";
+import { adminCommand, commandGroup, withAction } from "../../command.ts";
 import {
   describeOperation,
   followOperation,
+  formatOperationProgress,
   OPERATIONS_PATH,
-  progressOf,
 } from "./follow-operation.ts";
 
 /** `stet invocations operations`: lists, follows and stops bulk operations on invocations. */
@@ -18,12 +18,12 @@ export function operationsCommands(): Command {
   );
   return commandGroup("operations", "changes of many invocations: show and stop them", [
     listCommand(),
-    runs(follow, async (run) => {
+    withAction(follow, async (run) => {
       const ended = await followOperation(run, await run.client.call<Operation>(pathOf(run)));
       run.report({ operation: ended }, () => describeOperation(ended));
       return ended.state === "done" ? 0 : 1;
     }),
-    runs(stop, async (run) => {
+    withAction(stop, async (run) => {
       const stopped = await run.client.call<Operation>(pathOf(run), { method: "DELETE" });
       run.report({ operation: stopped }, () => describeOperation(stopped));
     }),
@@ -32,7 +32,7 @@ export function operationsCommands(): Command {
 
 function listCommand(): Command {
   const command = adminCommand("list", "list running, waiting and finished operations").alias("ls");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const answer = await run.client.call<OperationList>(OPERATIONS_PATH);
     run.report(answer, () =>
       run.table(
@@ -41,7 +41,7 @@ function listCommand(): Command {
           each.id,
           each.verb,
           each.state,
-          progressOf(each),
+          formatOperationProgress(each),
           run.times.at(each.created_at),
           each.show ?? "",
         ]),

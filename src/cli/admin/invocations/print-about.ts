@@ -14,7 +14,7 @@ export function printTarget({
  * Summarizes an invocation's input as fields, such as `order=4711 amount=12.50`, or else by its
  * beginning.
  */
-export function printAbout({ about = [], input }: ListedInvocation): string {
+export function printInputSummary({ about = [], input }: ListedInvocation): string {
   return shorten(about.map(({ name, value }) => `${name}=${value}`).join(" ") || (input ?? ""));
 }
 

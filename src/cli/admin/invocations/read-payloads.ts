@@ -1,6 +1,6 @@
 /** Reads the inputs and results of invocations, for commands that print them. */
 import type { PayloadPage } from "#core/api-types/views";
-import type { Run } from "../../command.ts";
+import type { CommandRun } from "../../command.ts";
 import { EXIT_FORBIDDEN, type OperatorError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 import { payloadFields } from "../calls/payloads.ts";
@@ -29,7 +29,7 @@ function payloadsIn({ payloads }: PayloadPage, id: string): Payloads {
  * `--no-payloads`, or if the role may not see payloads.
  */
 export async function withPayloads<Row extends { readonly id: string }>(
-  { client, options, note }: Run<{ readonly payloads?: boolean }>,
+  { client, options, note }: CommandRun<{ readonly payloads?: boolean }>,
   rows: readonly Row[],
 ): Promise<readonly Row[]> {
   if (options.json !== true || options.payloads === false) return rows;

@@ -3,9 +3,9 @@ import { urlPath } from "#base/url-path";
 import type { InvocationView } from "#core/api-types/views";
 import { STATE_WORDS } from "#core/filter-words/index";
 import { instanceOf } from "#core/model/index";
-import type { Run } from "../../command.ts";
+import type { CommandRun } from "../../command.ts";
 import type { AdminClient } from "../admin-client.ts";
-import { isOneOf, whereAll } from "../sql-text.ts";
+import { sqlOneOf, whereAll } from "../sql-text.ts";
 import type { InvocationRow } from "./invocation-row.ts";
 import { listPage } from "./list-page.ts";
 
@@ -13,37 +13,37 @@ import { listPage } from "./list-page.ts";
 const PAGE = 100;
 
 /** Identifies a virtual object or workflow instance. */
-export interface KeyName {
+export interface InstanceKey {
   readonly service: string;
   readonly key: string;
   readonly scope?: string | undefined;
 }
 
 /** The invocation that holds the lock of a key. */
-export interface Holder {
+export interface LockHolder {
   readonly invocation_id: string;
   readonly target: string;
   readonly status: string;
 }
 
 /** The state of an invocation and the reason for it, for display. */
-export interface Explained {
+export interface StateExplanation {
   /** The state as the console names it. JSON output also has the SQL status. */
   readonly state: string;
   readonly reason: string;
 }
 
 /** Returns what each invocation is doing or waiting for, by ID. */
-export async function explainAll(
+export async function explainInvocations(
   rows: readonly InvocationRow[],
-  run: Pick<Run, "client" | "environment" | "note">,
-): Promise<ReadonlyMap<string, Explained>> {
+  run: Pick<CommandRun, "client" | "environment" | "note">,
+): Promise<ReadonlyMap<string, StateExplanation>> {
   const keys = rows.flatMap((row) => {
     const { status, target_service_name: service, target_service_key: key } = row;
     return status === "pending" && key !== undefined ? [{ service, key }] : [];
   });
   const [known, holders] = await Promise.all([
-    findExplained(
+    findExplanations(
       rows.map(({ id }) => id),
       run,
     ),
@@ -66,12 +66,12 @@ export async function explainAll(
  * Fetches the states of lock holders, and returns a lookup function. It falls back on a holder's
  * SQL status.
  */
-export async function findStates(
-  run: Pick<Run, "client" | "environment" | "note">,
-  holders: readonly Holder[],
-): Promise<(holder: Holder) => string> {
+export async function findHolderStates(
+  run: Pick<CommandRun, "client" | "environment" | "note">,
+  holders: readonly LockHolder[],
+): Promise<(holder: LockHolder) => string> {
   const ids = holders.map(({ invocation_id: id }) => id);
-  const known = await findExplained(ids, run);
+  const known = await findExplanations(ids, run);
   return ({ invocation_id: id, status }) => known.get(id)?.state ?? stateOfStatus(status);
 }
 
@@ -82,10 +82,10 @@ export function stateOfStatus(status: string): string {
 }
 
 /** Returns the state and reason of each invocation that still exists, by ID. */
-export async function findExplained(
+export async function findExplanations(
   ids: readonly string[],
-  run: Pick<Run, "client" | "environment" | "note">,
-): Promise<ReadonlyMap<string, Explained>> {
+  run: Pick<CommandRun, "client" | "environment" | "note">,
+): Promise<ReadonlyMap<string, StateExplanation>> {
   const [id] = ids;
   if (id !== undefined && ids.length === 1) {
     // A single invocation can be read without waiting for the index.
@@ -94,7 +94,7 @@ export async function findExplained(
     const { state, sentence } = view;
     return new Map([[id, { state, reason: sentence.map(({ text }) => text).join("") }]]);
   }
-  const found = new Map<string, Explained>();
+  const found = new Map<string, StateExplanation>();
   for (let start = 0; start < ids.length; start += PAGE) {
     const show = `id:${ids.slice(start, start + PAGE).join()}`;
     const { invocations } = await listPage(run, { show, limit: PAGE });
@@ -105,20 +105,20 @@ export async function findExplained(
 
 /** Returns the holders of keys, indexed by `instanceOf`. Keys that are not locked are left out. */
 export async function findHolders(
-  keys: readonly KeyName[],
+  keys: readonly InstanceKey[],
   client: AdminClient,
-): Promise<ReadonlyMap<string, Holder>> {
+): Promise<ReadonlyMap<string, LockHolder>> {
   if (keys.length === 0) return new Map();
   const services = [...new Set(keys.map((each) => each.service))];
   const names = [...new Set(keys.map((each) => each.key))];
-  const where = whereAll([isOneOf("service_name", services), isOneOf("service_key", names)]);
+  const where = whereAll([sqlOneOf("service_name", services), sqlOneOf("service_key", names)]);
   const locks = await client.rows<Record<"service_name" | "service_key" | "invocation_id", string>>(
     `SELECT service_name, service_key, invocation_id FROM sys_keyed_service_status${where}`,
   );
   if (locks.length === 0) return new Map();
   const ids = locks.map((lock) => lock.invocation_id);
   const holders = await client.rows<{ id: string; target: string; status: string; scope?: string }>(
-    `SELECT id, target, status, scope FROM sys_invocation${whereAll([isOneOf("id", ids)])}`,
+    `SELECT id, target, status, scope FROM sys_invocation${whereAll([sqlOneOf("id", ids)])}`,
   );
   const byId = new Map(holders.map((holder) => [holder.id, holder]));
   return new Map(

@@ -1,13 +1,13 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import type { RerunBody, RerunReply } from "#core/api-types/views";
-import { changingCommand, runs } from "../../command.ts";
+import { changingCommand, withAction } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
-import { givenInput } from "../calls/given-payloads.ts";
-import { stepOf, typedJson } from "../calls/payloads.ts";
+import { readInputArgument } from "../calls/given-payloads.ts";
+import { parseJsonArgument, parseStepArgument } from "../calls/payloads.ts";
 import { readService } from "../registry.ts";
 import { inScope, type ScopeOptions, withScope } from "../scope-option.ts";
-import { findInvocation, SUBJECT } from "./describe-invocation.ts";
+import { findInvocation, INVOCATION_ARGUMENT_HELP } from "./describe-invocation.ts";
 
 interface RerunOptions {
   readonly input?: string;
@@ -25,7 +25,7 @@ export function rerunCommand(): Command {
     "rerun",
     "run an ended invocation again: with another input, from a step, or with a result by hand",
   )
-    .argument("<id>", SUBJECT)
+    .argument("<id>", INVOCATION_ARGUMENT_HELP)
     .option("--input <json>", "in place of the input that it had")
     .option("--file <path>", "take that input from a file; - is the standard input")
     .option("--content-type <type>", "of that input (default: what the handler takes)")
@@ -34,7 +34,7 @@ export function rerunCommand(): Command {
     .option("--fail <message>", "that step does not run, but fails")
     .option("--deployment <id>", "where it runs: keep, latest or an id (default: latest)")
     .option("--force", "also if the state has changed since the kept steps used it");
-  return runs<RerunOptions & ScopeOptions>(withScope(command), async (run) => {
+  return withAction<RerunOptions & ScopeOptions>(withScope(command), async (run) => {
     const { input: text, file, contentType } = run.options;
     const steps = bodyOf(run.options);
     const { id, target, status, ...names } = await findInvocation(run, "changes");
@@ -45,7 +45,7 @@ export function rerunCommand(): Command {
     const service =
       file === undefined ? undefined : await readService(run.client, names.target_service_name);
     const handler = service?.handlers.find(({ name }) => name === names.target_handler_name);
-    const body = { ...steps, ...(await givenInput({ text, file }, handler, contentType)) };
+    const body = { ...steps, ...(await readInputArgument({ text, file }, handler, contentType)) };
     const name = inScope(target, names.scope);
     const plan = () => `${name} runs again as a new invocation. ${describe(run.options)}`;
     if (!(await run.agreeTo({ id, ...body }, plan, `Run ${id} again?`))) return;
@@ -62,8 +62,8 @@ function bodyOf({ contentType, step, result, fail, deployment, force }: RerunOpt
   }
   return {
     ...(contentType !== undefined && { content_type: contentType }),
-    ...(step !== undefined && { step: stepOf(step) }),
-    ...(result !== undefined && { value: typedJson("--result", result) }),
+    ...(step !== undefined && { step: parseStepArgument(step) }),
+    ...(result !== undefined && { value: parseJsonArgument("--result", result) }),
     ...(fail !== undefined && { failure: fail }),
     ...(deployment !== undefined && { deployment }),
     ...(force && { force }),

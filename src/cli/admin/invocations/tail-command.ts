@@ -5,7 +5,7 @@ import { printJson } from "#base/json-text";
 import { urlPath } from "#base/url-path";
 import type { ListedInvocation } from "#core/api-types/lists";
 import { parseFilter } from "#core/filter-words/index";
-import { adminCommand, type Run, runs } from "../../command.ts";
+import { adminCommand, type CommandRun, withAction } from "../../command.ts";
 import { isTemporary, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import {
@@ -15,9 +15,9 @@ import {
   scopeWords,
   withScope,
 } from "../scope-option.ts";
-import { joinWords, meaningsOfQuery } from "./invocation-filter.ts";
+import { filtersOfQuery, joinFilterWords } from "./invocation-filter.ts";
 import { listPage } from "./list-page.ts";
-import { printAbout, printTarget, shorten, withoutPreviews } from "./print-about.ts";
+import { printInputSummary, printTarget, shorten, withoutPreviews } from "./print-about.ts";
 import { withPayloads } from "./read-payloads.ts";
 
 interface TailOptions {
@@ -29,12 +29,12 @@ interface TailOptions {
  * Initial polling interval. `PAUSES_MS_MAX` caps the interval after a poll with updates, without
  * updates, and after a failure.
  */
-const LOOK_MS = 500;
-const PAUSES_MS_MAX = { news: LOOK_MS, quiet: 3_000, failed: 15_000 } as const;
+const POLL_MS = 500;
+const PAUSES_MS_MAX = { news: POLL_MS, quiet: 3_000, failed: 15_000 } as const;
 const FIRST_PAGE = 50;
 const PAGE = 500;
 /** A poll stops fetching changes at this number, since more would be unreadable. */
-const LOOK_ROWS_MAX = 2_000;
+const POLL_ROWS_MAX = 2_000;
 /**
  * Overlap between polls. Partitions are not synchronized, so a change can appear after a later
  * change.
@@ -48,19 +48,19 @@ export function tailCommand(): Command {
     .argument("[filter...]", "a target such as Orders/ship, or words such as failed contains:4711")
     .option("-n, --lines <count>", "begin with so many of the latest, up to 500", "10")
     .option("--no-payloads", "leave inputs and results out of --json");
-  return runs<TailOptions & ScopeOptions>(withScope(command), async (run) => {
+  return withAction<TailOptions & ScopeOptions>(withScope(command), async (run) => {
     const lines = Math.min(PAGE, parseCount(run.options.lines, { min: 0, name: "lines" }));
     const tail = new Tail(run, await filterOf(run));
     await tail.begin(lines);
     run.note("Waiting for invocations; Ctrl-C ends");
     const { environment } = run;
     const interruption = environment.awaitInterrupt();
-    let pauseMs = LOOK_MS;
+    let pauseMs = POLL_MS;
     const pause = () => Promise.race([interruption.happened, environment.pause(pauseMs)]);
     try {
       while ((await pause()) !== "interrupted") {
         const startMs = environment.monotonicMs();
-        const longerMs = Math.min(2 * pauseMs, PAUSES_MS_MAX[await tail.look()]);
+        const longerMs = Math.min(2 * pauseMs, PAUSES_MS_MAX[await tail.poll()]);
         // Wait at least as long as the poll took, so that a slow node has equal time for other
         // work.
         pauseMs = Math.max(longerMs, environment.monotonicMs() - startMs);
@@ -76,7 +76,7 @@ export function tailCommand(): Command {
  * Builds the filter from the arguments. The first argument is a target if it names a registered
  * service.
  */
-async function filterOf(run: Run<ScopeOptions>): Promise<string> {
+async function filterOf(run: CommandRun<ScopeOptions>): Promise<string> {
   const { client, parameters } = run;
   const [first = "", ...rest] = parameters;
   const [name = ""] = first.split("/");
@@ -84,8 +84,9 @@ async function filterOf(run: Run<ScopeOptions>): Promise<string> {
     ? await client.find<{ readonly ty: string }>(urlPath`/services/${name}`)
     : undefined;
   const isKey = service?.ty !== "Service" && first.split("/").length === 2;
-  const target = service && meaningsOfQuery(first)[isKey ? 1 : 0];
-  const filter = target === undefined ? joinWords(parameters) : `${target} ${joinWords(rest)}`;
+  const target = service && filtersOfQuery(first)[isKey ? 1 : 0];
+  const filter =
+    target === undefined ? joinFilterWords(parameters) : `${target} ${joinFilterWords(rest)}`;
   const parsed = parseFilter(filter);
   if (!parsed.ok) throw usageError(parsed.problem);
   return [filter.trim(), ...scopeWords(scopeChoiceOf(run))].join(" ").trim();
@@ -96,7 +97,7 @@ async function filterOf(run: Run<ScopeOptions>): Promise<string> {
  * whose state differs from its last printed state.
  */
 class Tail {
-  readonly #run: Run<TailOptions>;
+  readonly #run: CommandRun<TailOptions>;
   readonly #filter: string;
   /** The last printed state of each invocation, least recently seen first. */
   readonly #printed = new Map<string, string>();
@@ -106,7 +107,7 @@ class Tail {
   #beganMs = 0;
   #isCutOff = false;
 
-  constructor(run: Run<TailOptions>, filter: string) {
+  constructor(run: CommandRun<TailOptions>, filter: string) {
     this.#run = run;
     this.#filter = filter;
   }
@@ -115,11 +116,11 @@ class Tail {
     const { invocations } = await this.#page(Math.max(1, lines));
     this.#seenMs = Math.max(0, ...invocations.map(({ modified_at }) => Date.parse(modified_at)));
     this.#beganMs = this.#seenMs;
-    await this.#print(this.#takeNews(invocations.toReversed()).slice(lines === 0 ? 1 : 0));
-    this.#takeNews(await this.#failing());
+    await this.#print(this.#takeUpdates(invocations.toReversed()).slice(lines === 0 ? 1 : 0));
+    this.#takeUpdates(await this.#failing());
   }
 
-  async look(): Promise<keyof typeof PAUSES_MS_MAX> {
+  async poll(): Promise<keyof typeof PAUSES_MS_MAX> {
     try {
       const [changed, failing] = [await this.#changed(), await this.#failing()];
       // Advance only after both requests have succeeded. Otherwise the next poll would skip changes
@@ -127,9 +128,9 @@ class Tail {
       this.#seenMs = Math.max(this.#seenMs, ...changed.map((row) => Date.parse(row.modified_at)));
       if (this.#isCutOff) this.#run.note("The node answers again");
       this.#isCutOff = false;
-      const news = this.#takeNews([...changed.toReversed(), ...failing]);
-      await this.#print(news);
-      return news.length === 0 ? "quiet" : "news";
+      const updates = this.#takeUpdates([...changed.toReversed(), ...failing]);
+      await this.#print(updates);
+      return updates.length === 0 ? "quiet" : "news";
     } catch (error) {
       if (!isTemporary(error)) throw error;
       if (!this.#isCutOff) this.#run.note(`${(error as Error).message}. Trying again`);
@@ -148,7 +149,7 @@ class Tail {
       rows.push(...recent);
       if (page.next_page === null || recent.length < page.invocations.length) break;
       after = page.next_page;
-      if (rows.length < LOOK_ROWS_MAX) continue;
+      if (rows.length < POLL_ROWS_MAX) continue;
       const isBehind = Date.parse(rows.at(-1)?.modified_at ?? "") > this.#seenMs;
       if (isBehind) this.#run.note("Some were skipped, since so many change: add filter words");
       break;
@@ -169,8 +170,8 @@ class Tail {
     return listPage(this.#run, { show: this.#filter, sort: "changed", about: true, limit, after });
   }
 
-  #takeNews(rows: readonly ListedInvocation[]): readonly ListedInvocation[] {
-    const news = rows.filter(({ id, created_at, state }) => {
+  #takeUpdates(rows: readonly ListedInvocation[]): readonly ListedInvocation[] {
+    const updates = rows.filter(({ id, created_at, state }) => {
       const name = `${id} ${created_at}`;
       const isNew = this.#printed.get(name) !== state;
       this.#printed.delete(name);
@@ -181,7 +182,7 @@ class Tail {
       if (this.#printed.size <= PRINTED_MAX) break;
       this.#printed.delete(name);
     }
-    return news;
+    return updates;
   }
 
   async #print(rows: readonly ListedInvocation[]): Promise<void> {
@@ -199,7 +200,7 @@ function lineOf(row: ListedInvocation): string {
   const time = new Date(modified_at).toTimeString().slice(0, 8);
   const outcome = result ? `→ ${shorten(result)}` : sentence;
   const target = inScope(printTarget(row), row.scope);
-  const cells = [time, state.padEnd(STATE_WIDTH), id, target, printAbout(row), outcome];
+  const cells = [time, state.padEnd(STATE_WIDTH), id, target, printInputSummary(row), outcome];
   return cells
     .filter((cell) => cell !== "")
     .join("  ")

@@ -4,10 +4,10 @@ import type { Command } from "commander";
 import { formatElapsed } from "#base/elapsed";
 import { urlPath } from "#base/url-path";
 import type { HandlerSteps, InvocationView, TimeCategory, TimingView } from "#core/api-types/views";
-import { runs, watchedCommand } from "../../command.ts";
+import { watchedCommand, withAction } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { withScope } from "../scope-option.ts";
-import { findInvocation, SUBJECT } from "./describe-invocation.ts";
+import { findInvocation, INVOCATION_ARGUMENT_HELP } from "./describe-invocation.ts";
 
 const WORDS: Readonly<Partial<Record<TimeCategory, string>>> = {
   "get-promise": "promise",
@@ -24,8 +24,8 @@ export function invocationTimingCommand(): Command {
   const command = watchedCommand(
     "timing",
     "show why an invocation is slow: its critical path, and what is usual",
-  ).argument("<id>", SUBJECT);
-  return runs(withScope(command), async (run) => {
+  ).argument("<id>", INVOCATION_ARGUMENT_HELP);
+  return withAction(withScope(command), async (run) => {
     const { id } = await findInvocation(run);
     const [view, timing] = await Promise.all([
       run.client.call<InvocationView>(urlPath`/stet/invocations/${id}`),
@@ -55,7 +55,7 @@ export function handlerTimingCommand(): Command {
     "timing",
     "show the steps of a handler, the slowest first",
   ).argument("<handler>", "Service/handler");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const [target = ""] = run.parameters;
     const [, service, handler] = /^([^/]+)\/([^/]+)$/.exec(target) ?? [];
     if (service === undefined || handler === undefined) {

@@ -1,7 +1,7 @@
 import type { OperationVerb } from "#core/api-types/bulk";
 
 /** An action that a command applies to invocations, such as cancel or purge. */
-export interface Verb {
+export interface InvocationAction {
   readonly name: OperationVerb;
   readonly alias?: string;
   readonly description: string;
@@ -21,21 +21,21 @@ export interface Verb {
 const UNFINISHED = { statuses: "status <> 'completed'", words: "unfinished" } as const;
 const FINISHED = { statuses: "status = 'completed'", words: "ended" } as const;
 
-export const CANCEL: Verb = {
+export const CANCEL: InvocationAction = {
   name: "cancel",
   description: "ask invocations to end; their handlers may clean up first",
   ...UNFINISHED,
   done: "Cancelled",
   otherwise: "Only what has not ended can be cancelled; `stet invocations purge` forgets results",
 };
-export const KILL: Verb = {
+export const KILL: InvocationAction = {
   name: "kill",
   description: "end invocations at once, without telling their handlers",
   ...UNFINISHED,
   done: "Killed",
   otherwise: "Only what has not ended can be killed; `stet invocations purge` forgets results",
 };
-export const VERBS: readonly Verb[] = [
+export const INVOCATION_ACTIONS: readonly InvocationAction[] = [
   CANCEL,
   KILL,
   {
@@ -74,12 +74,12 @@ export const VERBS: readonly Verb[] = [
 ];
 
 /** Formats a count: `1 invocation`, `12 invocations`. */
-export function countOf(count: number): string {
+export function formatInvocationCount(count: number): string {
   return count === 1 ? "1 invocation" : `${count} invocations`;
 }
 
 /** Builds the confirmation prompt for an action. */
-export function questionOf({ name }: Verb, count: number): string {
+export function promptFor({ name }: InvocationAction, count: number): string {
   const words = name.replaceAll("-", " ");
-  return `${words.slice(0, 1).toUpperCase()}${words.slice(1)} ${countOf(count)}?`;
+  return `${words.slice(0, 1).toUpperCase()}${words.slice(1)} ${formatInvocationCount(count)}?`;
 }

@@ -1,11 +1,11 @@
 import type { Command } from "commander";
 import type { ReleaseReply } from "#core/api-types/releases";
-import { changingCommand, type Run, runs } from "../../command.ts";
+import { type CommandRun, changingCommand, withAction } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
-import { foresee } from "../services/service-expiry.ts";
-import { chooseRelease, DEPLOYMENT, pathOf } from "./read-releases.ts";
+import { forecastExpiry } from "../services/service-expiry.ts";
+import { chooseRelease, DEPLOYMENT_ARGUMENT, releasePath } from "./read-releases.ts";
 import { type ReleaseFlags, releaseBodyOf, withReleaseFlags } from "./release-flags.ts";
-import { describeState, summarize, warnOfSilence } from "./release-words.ts";
+import { describeState, summarizeRelease, warnOfSilentNodes } from "./release-words.ts";
 import { printRelease } from "./show-releases.ts";
 
 const KEYS_GO_BACK =
@@ -13,58 +13,70 @@ const KEYS_GO_BACK =
 
 export function setReleaseCommand(): Command {
   const command = changingCommand("set", "change the share, steps or limits of a running release");
-  return runs<ReleaseFlags>(withReleaseFlags(command.argument(...DEPLOYMENT)), async (run) => {
-    const body = releaseBodyOf(run.options);
-    if (body === undefined) throw usageError("Say what to change, such as --share 25%");
-    const release = await chooseRelease(run, ["running"]);
-    const { deployment_id: id, state } = release;
-    if (state !== "running")
-      throw new OperatorError("RELEASE_ENDED", `The release of ${id} was ${summarize(release)}`);
-    const { percent = body.steps?.[0] ?? release.percent } = body;
-    if (percent < release.percent) run.note(KEYS_GO_BACK);
-    if (body.percent !== undefined && release.steps.length > 0)
-      run.note("With --share, Stet takes no further steps, and does not promote");
-    const changes = Object.entries(body).flatMap(([name, to]) =>
-      to === undefined ? [] : [[name, `${release[name as keyof typeof body]}`, `${to}`]],
-    );
-    const list = () => run.table(["SETTING", "NOW", "THEN"], changes);
-    const plan = { ...release, changes: body };
-    if (!(await run.agreeTo(plan, list, `Change the release of ${id}?`))) return;
-    const done = await run.client.call<ReleaseReply>(pathOf(id), { method: "PATCH", body });
-    run.report(done, `${id} is changed: ${describeState(done)}`);
-    warnOfSilence(run, done);
-  });
+  return withAction<ReleaseFlags>(
+    withReleaseFlags(command.argument(...DEPLOYMENT_ARGUMENT)),
+    async (run) => {
+      const body = releaseBodyOf(run.options);
+      if (body === undefined) throw usageError("Say what to change, such as --share 25%");
+      const release = await chooseRelease(run, ["running"]);
+      const { deployment_id: id, state } = release;
+      if (state !== "running")
+        throw new OperatorError(
+          "RELEASE_ENDED",
+          `The release of ${id} was ${summarizeRelease(release)}`,
+        );
+      const { percent = body.steps?.[0] ?? release.percent } = body;
+      if (percent < release.percent) run.note(KEYS_GO_BACK);
+      if (body.percent !== undefined && release.steps.length > 0)
+        run.note("With --share, Stet takes no further steps, and does not promote");
+      const changes = Object.entries(body).flatMap(([name, to]) =>
+        to === undefined ? [] : [[name, `${release[name as keyof typeof body]}`, `${to}`]],
+      );
+      const list = () => run.table(["SETTING", "NOW", "THEN"], changes);
+      const plan = { ...release, changes: body };
+      if (!(await run.agreeTo(plan, list, `Change the release of ${id}?`))) return;
+      const done = await run.client.call<ReleaseReply>(releasePath(id), { method: "PATCH", body });
+      run.report(done, `${id} is changed: ${describeState(done)}`);
+      warnOfSilentNodes(run, done);
+    },
+  );
 }
 
 export function promoteReleaseCommand(): Command {
   const command = changingCommand("promote", "send all new calls to the new deployment");
-  return runs(command.argument(...DEPLOYMENT), (run) => end(run, "promote", "Promote"));
+  return withAction(command.argument(...DEPLOYMENT_ARGUMENT), (run) =>
+    end(run, "promote", "Promote"),
+  );
 }
 
 export function rollBackReleaseCommand(): Command {
   const command = changingCommand("roll-back", "send no more calls to the new deployment")
     .alias("rollback")
-    .argument(...DEPLOYMENT);
-  return runs(command, (run) => end(run, "roll-back", "Roll back"));
+    .argument(...DEPLOYMENT_ARGUMENT);
+  return withAction(command, (run) => end(run, "roll-back", "Roll back"));
 }
 
-async function end(run: Run, verb: "promote" | "roll-back", asked: string): Promise<undefined> {
+async function end(
+  run: CommandRun,
+  verb: "promote" | "roll-back",
+  label: string,
+): Promise<undefined> {
   const release = await chooseRelease(run, ["running"]);
   const { deployment_id: id } = release;
   const send = (query = {}) =>
-    run.client.call<ReleaseReply>(`${pathOf(id)}/${verb}`, { method: "POST", query });
+    run.client.call<ReleaseReply>(`${releasePath(id)}/${verb}`, { method: "POST", query });
   const plan = await send({ dry_run: true });
   if (release.state === plan.state) {
-    run.report(release, `${id} is ${summarize(release)} already: nothing changes`);
+    run.report(release, `${id} is ${summarizeRelease(release)} already: nothing changes`);
     return;
   }
-  const { expiry, warning } = await foresee(run, plan.expiry);
+  const { expiry, warning } = await forecastExpiry(run, plan.expiry);
   if (verb === "roll-back") run.note(KEYS_GO_BACK);
-  const question = `${warning}${asked} ${id}?`;
-  if (!(await run.agreeTo({ ...plan, expiry }, () => printRelease(run, release), question))) return;
+  const prompt = `${warning}${label} ${id}?`;
+  if (!(await run.agreeTo({ ...plan, expiry }, () => printRelease(run, release), prompt))) return;
   const done = await send();
-  run.report({ ...done, expiry }, `${id} is ${summarize(done)}: ${describeState(done)}`);
-  warnOfSilence(run, done);
+  run.report({ ...done, expiry }, `${id} is ${summarizeRelease(done)}: ${describeState(done)}`);
+  warnOfSilentNodes(run, done);
   if (verb === "roll-back") run.note(adviceAfterRollback(id));
 }
 

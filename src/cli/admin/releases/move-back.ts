@@ -5,10 +5,10 @@ import type {
   MoveBackRequest,
   MoveOutcome,
 } from "#core/api-types/releases";
-import { changingCommand, type Run, runs, withRequestTimeout } from "../../command.ts";
+import { type CommandRun, changingCommand, withAction, withRequestTimeout } from "../../command.ts";
 import { describeFailure, isTemporary, OperatorError } from "../../operator/operator-error.ts";
-import { countOf } from "../invocations/verb.ts";
-import { chooseRelease, DEPLOYMENT, pathOf } from "./read-releases.ts";
+import { formatInvocationCount } from "../invocations/verb.ts";
+import { chooseRelease, DEPLOYMENT_ARGUMENT, releasePath } from "./read-releases.ts";
 
 /** Maximum number of rows in the table. JSON output has all rows. */
 const ROWS_MAX = 200;
@@ -29,23 +29,26 @@ export function moveBackCommand(): Command {
     "move-back",
     "after a rollback, move invocations that pass the replay check to the old deployment",
   )
-    .argument(...DEPLOYMENT)
+    .argument(...DEPLOYMENT_ARGUMENT)
     .option("--resume-paused", "also move and resume those that an operator has paused")
     .addHelpText("after", "\nExits with 1 if invocations stay on the deployment.");
-  return runs<{ readonly resumePaused?: true }>(withRequestTimeout(command, "3m"), async (run) => {
-    const { deployment_id: id } = await chooseRelease(run, ["rolled-back", "superseded"]);
-    const wish = { resume_paused: run.options.resumePaused };
-    const checked = await goThrough(run, id, { ...wish, dry_run: true });
-    const count = checked.filter(({ outcome }) => outcome === "movable").length;
-    if (count === 0 && run.options.dryRun !== true) return finish(run, id, checked);
-    const plan = { deployment_id: id, invocations: checked };
-    const question = `Move ${countOf(count)} back?`;
-    if (!(await run.agreeTo(plan, () => printMoves(run, id, checked, checked), question))) return 0;
-    return finish(run, id, await goThrough(run, id, wish));
-  });
+  return withAction<{ readonly resumePaused?: true }>(
+    withRequestTimeout(command, "3m"),
+    async (run) => {
+      const { deployment_id: id } = await chooseRelease(run, ["rolled-back", "superseded"]);
+      const options = { resume_paused: run.options.resumePaused };
+      const checked = await moveAllPages(run, id, { ...options, dry_run: true });
+      const count = checked.filter(({ outcome }) => outcome === "movable").length;
+      if (count === 0 && run.options.dryRun !== true) return finish(run, id, checked);
+      const plan = { deployment_id: id, invocations: checked };
+      const prompt = `Move ${formatInvocationCount(count)} back?`;
+      if (!(await run.agreeTo(plan, () => printMoves(run, id, checked, checked), prompt))) return 0;
+      return finish(run, id, await moveAllPages(run, id, options));
+    },
+  );
 }
 
-function finish(run: Run, id: string, invocations: readonly InvocationMove[]): 0 | 1 {
+function finish(run: CommandRun, id: string, invocations: readonly InvocationMove[]): 0 | 1 {
   const left = invocations.filter(({ outcome }) => outcome !== "moved" && outcome !== "ended");
   run.report({ deployment_id: id, invocations }, () => printMoves(run, id, invocations, left));
   return left.length === 0 ? 0 : 1;
@@ -55,9 +58,9 @@ function finish(run: Run, id: string, invocations: readonly InvocationMove[]): 0
  * Requests the move page by page. Ctrl-C lets the current page finish, so that the outcome of each
  * paused invocation is known.
  */
-async function goThrough(run: Run, id: string, wish: MoveBackRequest) {
+async function moveAllPages(run: CommandRun, id: string, options: MoveBackRequest) {
   const { client, terminal, environment } = run;
-  const interruption = wish.dry_run ? undefined : environment.awaitInterrupt();
+  const interruption = options.dry_run ? undefined : environment.awaitInterrupt();
   let isInterrupted = false;
   void interruption?.happened.then(() => {
     isInterrupted = true;
@@ -66,18 +69,18 @@ async function goThrough(run: Run, id: string, wish: MoveBackRequest) {
   const all: InvocationMove[] = [];
   try {
     for (let after: string | undefined; ; ) {
-      const request = { method: "POST", body: { ...wish, after } } as const;
-      const page = await client.call<MoveBackReply>(`${pathOf(id)}/move-back`, request);
+      const request = { method: "POST", body: { ...options, after } } as const;
+      const page = await client.call<MoveBackReply>(`${releasePath(id)}/move-back`, request);
       all.push(...page.invocations);
       if (page.next === null) return all;
       if (isInterrupted)
         throw new OperatorError("CANCELLED", "Stopped", { exitCode: 7, advice: "" });
       after = page.next;
       const total = all.length + page.remaining;
-      terminal.status(`${wish.dry_run ? "Checking" : "Moving"}: ${all.length} of ${total}`);
+      terminal.status(`${options.dry_run ? "Checking" : "Moving"}: ${all.length} of ${total}`);
     }
   } catch (error) {
-    throw wish.dry_run ? error : unfinished(error, id, all);
+    throw options.dry_run ? error : unfinished(error, id, all);
   } finally {
     terminal.status("");
     interruption?.forget();
@@ -97,12 +100,12 @@ function unfinished(error: unknown, id: string, done: readonly InvocationMove[])
 function countOutcomes(moves: readonly InvocationMove[]): readonly string[] {
   return Object.entries(OUTCOMES).flatMap(([name, text]) => {
     const count = moves.filter(({ outcome }) => outcome === name).length;
-    return count === 0 ? [] : `${countOf(count)} ${text}`;
+    return count === 0 ? [] : `${formatInvocationCount(count)} ${text}`;
   });
 }
 
 function printMoves(
-  run: Run,
+  run: CommandRun,
   id: string,
   all: readonly InvocationMove[],
   listed: readonly InvocationMove[],

@@ -1,23 +1,23 @@
 /** Finds the gradual release that a command applies to. */
 import { urlPath } from "#base/url-path";
 import type { ReleaseList, ReleaseReply, ReleaseState } from "#core/api-types/releases";
-import type { Run } from "../../command.ts";
+import type { CommandRun } from "../../command.ts";
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
 
 const RELEASES = "/stet/releases";
 
 /** The argument of all commands that apply to a single release. */
-export const DEPLOYMENT = [
+export const DEPLOYMENT_ARGUMENT = [
   "[deployment]",
   "id of the new deployment; may be left out if only one release fits",
 ] as const;
 
-export function pathOf(id: string): string {
+export function releasePath(id: string): string {
   return RELEASES + urlPath`/${id}`;
 }
 
 /** Returns all releases, newest first. */
-export async function readReleases({ client }: Run): Promise<readonly ReleaseReply[]> {
+export async function readReleases({ client }: CommandRun): Promise<readonly ReleaseReply[]> {
   const list = await client.find<ReleaseList>(RELEASES);
   if (list !== undefined) return list.releases;
   const text = "This node has no gradual releases";
@@ -29,11 +29,11 @@ export async function readReleases({ client }: Run): Promise<readonly ReleaseRep
  * @param choices sets of states; a later set is tried only if no release matches an earlier set
  */
 export async function chooseRelease(
-  run: Run,
+  run: CommandRun,
   ...choices: readonly (readonly ReleaseState[])[]
 ): Promise<ReleaseReply> {
   const [id] = run.parameters;
-  if (id !== undefined) return run.client.call(pathOf(id));
+  if (id !== undefined) return run.client.call(releasePath(id));
   const all = await readReleases(run);
   const last = [...Map.groupBy(all, (each) => each.deployment_id).values()].flatMap(
     ([newest]) => newest ?? [],
@@ -53,6 +53,6 @@ export async function chooseRelease(
  * Selects a release for read-only commands: a running release if there is any, otherwise a finished
  * release.
  */
-export function chooseAnyRelease(run: Run): Promise<ReleaseReply> {
+export function chooseAnyRelease(run: CommandRun): Promise<ReleaseReply> {
   return chooseRelease(run, ["running"], ["promoted", "rolled-back", "superseded"]);
 }

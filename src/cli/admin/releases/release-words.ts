@@ -1,10 +1,10 @@
 /** Texts that commands print about gradual releases. */
 import type { ReleaseChangeReply, ReleaseReply, ReleaseSummary } from "#core/api-types/releases";
-import type { Run } from "../../command.ts";
+import type { CommandRun } from "../../command.ts";
 import { formatNodes } from "../../operator/operator-values.ts";
 
 /** Formats the state for a table: `running at 5%`, `rolled back`. */
-export function summarize({ state, percent }: ReleaseSummary): string {
+export function summarizeRelease({ state, percent }: ReleaseSummary): string {
   return state === "running" ? `running at ${percent}%` : state.replace("-", " ");
 }
 
@@ -25,7 +25,7 @@ export function describeState(release: ReleaseReply): string {
 /** Describes a change, such as `rolled back by Stet: 30 of 30 calls had a failed attempt …`. */
 export function describeChange(change: ReleaseChangeReply): string {
   const { state, percent, by, reason } = change;
-  const what = state === "running" ? `set to ${percent}%` : summarize(change);
+  const what = state === "running" ? `set to ${percent}%` : summarizeRelease(change);
   return `${what} by ${by === "stet" ? "Stet" : "an operator"}${reason ? `: ${reason}` : ""}`;
 }
 
@@ -33,7 +33,10 @@ export function describeChange(change: ReleaseChangeReply): string {
  * Warns about nodes that did not respond. It does so even with `--quiet`, since a change is
  * incomplete until all nodes apply it.
  */
-export function warnOfSilence({ terminal }: Run, { silent_nodes: nodes }: ReleaseReply): void {
+export function warnOfSilentNodes(
+  { terminal }: CommandRun,
+  { silent_nodes: nodes }: ReleaseReply,
+): void {
   if (nodes === undefined) return;
   terminal.note(
     `Warning: ${formatNodes(nodes)} did not answer. A node that is cut off may follow an ` +

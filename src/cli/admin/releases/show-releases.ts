@@ -1,15 +1,15 @@
 import type { Command } from "commander";
 import type { ReleaseFigures, ReleaseReply } from "#core/api-types/releases";
 import { listNames } from "#core/cluster-status/index";
-import { type Run, runs, watchedCommand } from "../../command.ts";
-import { chooseAnyRelease, DEPLOYMENT, readReleases } from "./read-releases.ts";
-import { describeChange, summarize, warnOfSilence } from "./release-words.ts";
+import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
+import { chooseAnyRelease, DEPLOYMENT_ARGUMENT, readReleases } from "./read-releases.ts";
+import { describeChange, summarizeRelease, warnOfSilentNodes } from "./release-words.ts";
 
 const LISTED_SERVICES_MAX = 3;
 
 export function listReleasesCommand(): Command {
   const command = watchedCommand("list", "list the running releases, and the last that have ended");
-  return runs(command.alias("ls"), async (run) => {
+  return withAction(command.alias("ls"), async (run) => {
     const releases = await readReleases(run);
     run.report({ releases }, () =>
       run.table(
@@ -17,7 +17,7 @@ export function listReleasesCommand(): Command {
         releases.map((each) => [
           each.deployment_id,
           each.address,
-          summarize(each),
+          summarizeRelease(each),
           run.times.at(each.history.at(-1)?.at),
           listNames(each.services, LISTED_SERVICES_MAX),
           each.waits_for,
@@ -25,7 +25,7 @@ export function listReleasesCommand(): Command {
       ),
     );
     const unheard = releases.find((each) => each.silent_nodes !== undefined);
-    if (unheard !== undefined) warnOfSilence(run, unheard);
+    if (unheard !== undefined) warnOfSilentNodes(run, unheard);
     if (releases.length === 0)
       run.note("There are none: `stet deployments register <address> --steps` starts one");
   });
@@ -34,20 +34,20 @@ export function listReleasesCommand(): Command {
 export function describeReleaseCommand(): Command {
   const command = watchedCommand("describe", "show a release, and how its two sides compare")
     .alias("get")
-    .argument(...DEPLOYMENT);
-  return runs(command, async (run) => {
+    .argument(...DEPLOYMENT_ARGUMENT);
+  return withAction(command, async (run) => {
     const release = await chooseAnyRelease(run);
     run.report(release, () => printRelease(run, release));
-    warnOfSilence(run, release);
+    warnOfSilentNodes(run, release);
   });
 }
 
-export function printRelease(run: Run, release: ReleaseReply): string {
+export function printRelease(run: CommandRun, release: ReleaseReply): string {
   const { steps, history, notes } = release;
   const each = `each for ${release.step_time} and ${release.min_calls} successful calls`;
   const fields = Object.entries({
     deployment: `${release.deployment_id}, ${release.address}`,
-    state: summarize(release),
+    state: summarizeRelease(release),
     "waits for": release.waits_for,
     services: release.services.join(", "),
     "old deployments": release.old_deployment_ids.join(", "),
@@ -58,7 +58,7 @@ export function printRelease(run: Run, release: ReleaseReply): string {
   const changes = history.map((change) => [run.times.at(change.at), describeChange(change)]);
   return [
     run.table(["FIELD", "VALUE"], fields),
-    printFigures(run, release),
+    printReleaseStats(run, release),
     run.table(["WHEN", "CHANGE"], changes),
     notes.join("\n"),
   ]
@@ -70,7 +70,7 @@ export function printRelease(run: Run, release: ReleaseReply): string {
  * Prints the statistics for the current share. For a finished release, prints the statistics that
  * Stet based its decision on.
  */
-export function printFigures(run: Run, { figures, history }: ReleaseReply): string {
+export function printReleaseStats(run: CommandRun, { figures, history }: ReleaseReply): string {
   const all: readonly ReleaseFigures[] = figures ?? [history.at(-1)?.figures ?? []].flat();
   if (all.length === 0) return "";
   const rows = all.flatMap((each) =>

@@ -1,15 +1,20 @@
 import type { Command } from "commander";
 import { formatDuration } from "#base/duration";
 import type { ReleaseChangeReply, ReleaseReply } from "#core/api-types/releases";
-import { adminCommand, type Run, runs } from "../../command.ts";
+import { adminCommand, type CommandRun, withAction } from "../../command.ts";
 import { isTemporary, OperatorError, usageError } from "../../operator/operator-error.ts";
 import { parseTimeoutMs } from "../../operator/operator-values.ts";
 import { adviceAfterRollback } from "./change-release.ts";
-import { chooseAnyRelease, DEPLOYMENT, pathOf, readReleases } from "./read-releases.ts";
-import { describeChange, summarize, warnOfSilence } from "./release-words.ts";
-import { printFigures } from "./show-releases.ts";
+import {
+  chooseAnyRelease,
+  DEPLOYMENT_ARGUMENT,
+  readReleases,
+  releasePath,
+} from "./read-releases.ts";
+import { describeChange, summarizeRelease, warnOfSilentNodes } from "./release-words.ts";
+import { printReleaseStats } from "./show-releases.ts";
 
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 /**
  * Without a terminal, a line is printed this often. That also keeps a CI system from ending the job
  * as silent.
@@ -22,14 +27,14 @@ const EXIT_STILL_RUNNING = 7;
 
 export function waitForReleaseCommand(): Command {
   const command = adminCommand("wait", "wait until a release has ended, for pipelines")
-    .argument(...DEPLOYMENT)
+    .argument(...DEPLOYMENT_ARGUMENT)
     .option("--timeout <duration>", "how long to wait; the release goes on afterwards", "1h")
     .addHelpText(
       "after",
       "\nExits with 0 after a promotion, with 1 if the release was rolled back or superseded, " +
         "with 7\nif it is still running at the timeout, and with 5 or 8 if the node is away then.",
     );
-  return runs<{ readonly timeout: string }>(command, async (run) => {
+  return withAction<{ readonly timeout: string }>(command, async (run) => {
     const { timeout } = run.options;
     if (/^\d+$/.test(timeout)) throw usageError(`--timeout needs a unit, such as ${timeout}s`);
     const release = await follow(run, parseTimeoutMs(timeout)).finally(() =>
@@ -38,7 +43,7 @@ export function waitForReleaseCommand(): Command {
     const { deployment_id: id, history, state } = release;
     run.report(release, () => {
       const last = describeChange(history.at(-1) as ReleaseChangeReply);
-      return `${id} was ${last}\n${printFigures(run, release)}`.trimEnd();
+      return `${id} was ${last}\n${printReleaseStats(run, release)}`.trimEnd();
     });
     if (state === "promoted") return 0;
     run.note(adviceAfterRollback(id));
@@ -46,30 +51,30 @@ export function waitForReleaseCommand(): Command {
   });
 }
 
-async function follow(run: Run, timeoutMs: number): Promise<ReleaseReply> {
+async function follow(run: CommandRun, timeoutMs: number): Promise<ReleaseReply> {
   const { client, environment } = run;
   const endMs = environment.monotonicMs() + timeoutMs;
-  const tell = progressOf(run);
+  const showProgress = progressOf(run);
   let release: ReleaseReply | undefined;
   for (;;) {
-    const isLastLook = environment.monotonicMs() >= endMs;
+    const isLastPoll = environment.monotonicMs() >= endMs;
     try {
       const before = release;
       release = await (before === undefined
         ? chooseAnyRelease(run)
-        : client.call<ReleaseReply>(pathOf(before.deployment_id)));
+        : client.call<ReleaseReply>(releasePath(before.deployment_id)));
       if (before !== undefined && before.history[0]?.at !== release.history[0]?.at)
         return await findEnded(run, before);
       if (release.state !== "running") return release;
-      if (`${release.silent_nodes}` !== `${before?.silent_nodes}`) warnOfSilence(run, release);
-      const state = `${release.deployment_id} is ${summarize(release)}`;
-      tell(state, `. Waits for: ${release.waits_for}`);
-      if (isLastLook) throw stillRunning(`${state} after ${formatDuration(timeoutMs)}`);
+      if (`${release.silent_nodes}` !== `${before?.silent_nodes}`) warnOfSilentNodes(run, release);
+      const state = `${release.deployment_id} is ${summarizeRelease(release)}`;
+      showProgress(state, `. Waits for: ${release.waits_for}`);
+      if (isLastPoll) throw stillRunning(`${state} after ${formatDuration(timeoutMs)}`);
     } catch (error) {
-      if (isLastLook || !isTemporary(error)) throw error;
-      tell("The node does not answer, trying again", `: ${(error as Error).message}`);
+      if (isLastPoll || !isTemporary(error)) throw error;
+      showProgress("The node does not answer, trying again", `: ${(error as Error).message}`);
     }
-    await environment.pause(Math.min(LOOK_MS, Math.max(endMs - environment.monotonicMs(), 0)));
+    await environment.pause(Math.min(POLL_MS, Math.max(endMs - environment.monotonicMs(), 0)));
   }
 }
 
@@ -77,7 +82,7 @@ async function follow(run: Run, timeoutMs: number): Promise<ReleaseReply> {
  * Finds the previous release of a deployment that was registered again between two polls, which
  * means that release has ended.
  */
-async function findEnded(run: Run, { deployment_id: id, history }: ReleaseReply) {
+async function findEnded(run: CommandRun, { deployment_id: id, history }: ReleaseReply) {
   const ended = (await readReleases(run)).find(
     (each) => each.deployment_id === id && each.history[0]?.at === history[0]?.at,
   );
@@ -89,7 +94,7 @@ async function findEnded(run: Run, { deployment_id: id, history }: ReleaseReply)
  * Returns a function that prints a line when the state changes. In between, a terminal shows the
  * details in its status line.
  */
-function progressOf({ terminal, environment, note, options }: Run) {
+function progressOf({ terminal, environment, note, options }: CommandRun) {
   let last = { state: "", atMs: 0 };
   return (state: string, details: string): void => {
     const atMs = environment.monotonicMs();

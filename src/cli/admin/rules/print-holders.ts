@@ -1,5 +1,5 @@
 import type { SlotHolder } from "#core/api-types/limits";
-import type { Run } from "../../command.ts";
+import type { CommandRun } from "../../command.ts";
 
 /**
  * Returns a blank line and a table of the holders of each level's slots, or nothing if there are no
@@ -7,7 +7,7 @@ import type { Run } from "../../command.ts";
  */
 export function printHolders(
   holders: readonly (readonly [level: string, holder: SlotHolder])[],
-  { table, times }: Pick<Run, "table" | "times">,
+  { table, times }: Pick<CommandRun, "table" | "times">,
 ): readonly string[] {
   const rows = holders.map(([level, { id, target, kind, since, lease_until, doing }]) => [
     ...[level, id, target, lease_until === null ? kind : `${kind}, leased`],

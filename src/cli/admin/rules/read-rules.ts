@@ -2,10 +2,10 @@ import { FLOW_FIELDS, type FlowSettings } from "#core/model/flow-settings";
 import { hashPattern } from "#core/model/rule-pattern";
 import { OperatorError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
-import { literal } from "../sql-text.ts";
+import { sqlLiteral } from "../sql-text.ts";
 
 /** The fields of a rule that users set. */
-export interface WantedRule extends FlowSettings {
+export interface RuleDefinition extends FlowSettings {
   readonly pattern: string;
   /** Concurrency is unlimited if this is undefined. */
   readonly concurrency?: number | undefined;
@@ -13,7 +13,7 @@ export interface WantedRule extends FlowSettings {
   readonly disabled: boolean;
 }
 
-export interface RuleRow extends WantedRule {
+export interface RuleRow extends RuleDefinition {
   readonly set?: string;
   readonly version: number;
   readonly last_modified: string;
@@ -30,7 +30,9 @@ export async function readRules(
   pattern?: string,
 ): Promise<{ readonly rules: readonly RuleRow[]; readonly isOldServer: boolean }> {
   const which =
-    pattern === undefined ? "ORDER BY pattern" : `WHERE pattern = ${literal(hashPattern(pattern))}`;
+    pattern === undefined
+      ? "ORDER BY pattern"
+      : `WHERE pattern = ${sqlLiteral(hashPattern(pattern))}`;
   try {
     // Use `*`, since servers of earlier versions lack the column `written`.
     const sql = `SELECT * FROM sys_rule_limits ${which}`;
@@ -49,7 +51,7 @@ export async function readRules(
 }
 
 /** Returns the limits of a rule other than its concurrency. */
-export function flowOf(rule: FlowSettings): FlowSettings {
+export function flowSettingsOf(rule: FlowSettings): FlowSettings {
   const fields = FLOW_FIELDS.filter((field) => rule[field] !== undefined);
   return Object.fromEntries(fields.map((field) => [field, rule[field]]));
 }

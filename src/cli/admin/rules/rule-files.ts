@@ -3,12 +3,17 @@ import type { Command } from "commander";
 import { stringify as printToml } from "smol-toml";
 import { urlPath } from "#base/url-path";
 import type { SetChange } from "#core/api-types/schedules";
-import { adminCommand, runs } from "../../command.ts";
+import { adminCommand, withAction } from "../../command.ts";
 import { notFound } from "../../operator/operator-error.ts";
-import { type ApplyOptions, applyFile, applyingCommand, type SetKind } from "../declared-sets.ts";
-import { flowOf, type RuleRow, readRules } from "./read-rules.ts";
+import {
+  type ApplyOptions,
+  applyFile,
+  applyingCommand,
+  type DeclaredSetKind,
+} from "../declared-sets.ts";
+import { flowSettingsOf, type RuleRow, readRules } from "./read-rules.ts";
 
-const RULES: SetKind = { noun: "rule", key: "pattern" };
+const RULES: DeclaredSetKind = { noun: "rule", key: "pattern" };
 
 interface AppliedRules {
   readonly changes: readonly SetChange[];
@@ -16,7 +21,7 @@ interface AppliedRules {
 }
 
 export function applyCommand(): Command {
-  return runs<ApplyOptions>(applyingCommand(RULES), async (run) => {
+  return withAction<ApplyOptions>(applyingCommand(RULES), async (run) => {
     let warnings: readonly string[] = [];
     await applyFile(run, RULES, async (set, body) => {
       const query = { dry_run: run.options.dryRun, replace: run.options.replace };
@@ -34,7 +39,7 @@ export function exportCommand(): Command {
     "--set <name>",
     "only the rules of this set",
   );
-  return runs<{ readonly set?: string }>(command, async (run) => {
+  return withAction<{ readonly set?: string }>(command, async (run) => {
     const { set } = run.options;
     const all = (await readRules(run.client)).rules;
     const rules = all.filter((rule) => set === undefined || rule.set === set);
@@ -54,5 +59,11 @@ export function exportCommand(): Command {
 
 function declarationOf(rule: RuleRow): object {
   const { pattern, description, concurrency, disabled } = rule;
-  return { pattern, description, concurrency, ...flowOf(rule), disabled: disabled || undefined };
+  return {
+    pattern,
+    description,
+    concurrency,
+    ...flowSettingsOf(rule),
+    disabled: disabled || undefined,
+  };
 }

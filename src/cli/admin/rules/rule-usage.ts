@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { LevelUse, LimitUsage, QuotaUsage } from "#core/api-types/limits";
 import { unhashPath } from "#core/model/rule-pattern";
-import { runs, watchedCommand } from "../../command.ts";
+import { watchedCommand, withAction } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { printHolders } from "./print-holders.ts";
 
@@ -14,7 +14,7 @@ export function usageCommand(): Command {
   )
     .argument("[pattern]", "only the levels of this rule")
     .option("--limit <count>", "the busiest levels of each rule", "10");
-  return runs<{ readonly limit: string }>(command, async (run) => {
+  return withAction<{ readonly limit: string }>(command, async (run) => {
     const levels = parseCount(run.options.limit, { min: 1, name: "limit" });
     const [rule] = run.parameters;
     const query = { levels, holders: HOLDERS_SHOWN, ...(rule && { rule }) };

@@ -6,12 +6,18 @@ import {
   FlowSettingError,
 } from "#core/model/flow-settings";
 import { findWrittenPatternProblem, hashPattern } from "#core/model/rule-pattern";
-import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../../command.ts";
+import {
+  type CommandRun,
+  changingCommand,
+  commandGroup,
+  watchedCommand,
+  withAction,
+} from "../../command.ts";
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
-import type { Cell } from "../../operator/table.ts";
+import type { TableCell } from "../../operator/table.ts";
 import { describeFlow, flagOf, readFlowFlags, withFlowFlags } from "./flow-flags.ts";
-import { flowOf, type RuleRow, readRules, type WantedRule } from "./read-rules.ts";
+import { flowSettingsOf, type RuleDefinition, type RuleRow, readRules } from "./read-rules.ts";
 import { applyCommand, exportCommand } from "./rule-files.ts";
 import { usageCommand } from "./rule-usage.ts";
 
@@ -34,12 +40,12 @@ function listCommand(): Command {
   const command = watchedCommand("list", "list the rules")
     .alias("ls")
     .option("-x, --extra", "also description, version, set and last change");
-  return runs<{ readonly extra?: true }>(command, async (run) => {
+  return withAction<{ readonly extra?: true }>(command, async (run) => {
     const { rules } = await readRules(run.client);
     const isExtra = run.options.extra === true;
     const hasFlow = rules.some((rule) => describeFlow(rule) !== "");
     const hasSets = rules.some(({ set }) => set !== undefined);
-    const columns: readonly (readonly [string, boolean, (rule: RuleRow) => Cell])[] = [
+    const columns: readonly (readonly [string, boolean, (rule: RuleRow) => TableCell])[] = [
       ["PATTERN", true, (rule) => rule.pattern],
       ["CONCURRENCY", true, limitOf],
       ["DISABLED", true, (rule) => rule.disabled],
@@ -80,7 +86,7 @@ function setCommand(): Command {
     .option("--unlimited", "let any number run")
     .option("--description <text>", "what it is for")
     .option("--disabled", "create the rule disabled");
-  return runs<SetOptions>(withFlowFlags(command), async (run) => {
+  return withAction<SetOptions>(withFlowFlags(command), async (run) => {
     const { concurrency, unlimited, description, disabled } = run.options;
     const [pattern = ""] = run.parameters;
     if (concurrency !== undefined && unlimited === true) {
@@ -119,7 +125,7 @@ function setCommand(): Command {
  * Returns a warning if a new rule overrides a more general rule and drops its limits. Rules inherit
  * nothing, so setting a weight for one tenant would silently lift that tenant's budget.
  */
-async function findLoss({ client }: Run, rule: WantedRule): Promise<string | undefined> {
+async function findLoss({ client }: CommandRun, rule: RuleDefinition): Promise<string | undefined> {
   const parts = hashPattern(rule.pattern).split("/");
   const covers = ({ pattern, disabled }: RuleRow): boolean => {
     const others = hashPattern(pattern).split("/");
@@ -129,7 +135,7 @@ async function findLoss({ client }: Run, rule: WantedRule): Promise<string | und
   // "*" sorts before every name, so the last match is the most specific.
   const replaced = (await readRules(client)).rules.findLast(covers);
   if (replaced === undefined || rule.disabled) return undefined;
-  const lost = Object.entries(flowOf(replaced)).filter(([field]) => !(field in rule));
+  const lost = Object.entries(flowSettingsOf(replaced)).filter(([field]) => !(field in rule));
   if (lost.length === 0) return undefined;
   const what = describeFlow(Object.fromEntries(lost));
   const rules = `For ${rule.pattern}, this rule replaces ${replaced.pattern}`;
@@ -138,7 +144,7 @@ async function findLoss({ client }: Run, rule: WantedRule): Promise<string | und
 
 function switchCommand(name: "enable" | "disable", description: string): Command {
   const command = changingCommand(name, description).argument("<pattern>", PATTERN);
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const old = await requireRule(run);
     return put(run, old, { ...old, disabled: name === "disable" });
   });
@@ -148,7 +154,7 @@ function deleteCommand(): Command {
   const command = changingCommand("delete", "delete a rule")
     .alias("rm")
     .argument("<pattern>", PATTERN);
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const rule = await requireRule(run);
     const { pattern, version } = rule;
     if (run.options.dryRun === true) {
@@ -163,9 +169,9 @@ function deleteCommand(): Command {
 }
 
 async function put(
-  run: Run,
+  run: CommandRun,
   old: RuleRow | undefined,
-  rule: WantedRule,
+  rule: RuleDefinition,
   changes: FlowChanges = {},
 ): Promise<0> {
   const { pattern, concurrency = null, description = null, disabled } = rule;
@@ -190,7 +196,7 @@ type WrittenRules = readonly { readonly warnings?: readonly string[] }[];
  * Requests the server's warnings for a dry run. Errors are only noted, so that a dry run also works
  * with a read-only token or an earlier server version.
  */
-async function tryRules(run: Run, body: object): Promise<WrittenRules> {
+async function tryRules(run: CommandRun, body: object): Promise<WrittenRules> {
   try {
     const query = { dry_run: true };
     return await run.client.call<WrittenRules>("/stet/rules", { method: "PUT", query, body });
@@ -213,9 +219,13 @@ function routeOf(pattern: string): string {
  * Applies changes to a rule and validates it as the server would, so that a dry run refuses the
  * same input.
  */
-function withChanges(rule: WantedRule, old: RuleRow | undefined, changes: FlowChanges): WantedRule {
+function withChanges(
+  rule: RuleDefinition,
+  old: RuleRow | undefined,
+  changes: FlowChanges,
+): RuleDefinition {
   try {
-    const settings = changeFlowSettings(flowOf(old ?? {}), changes) ?? {};
+    const settings = changeFlowSettings(flowSettingsOf(old ?? {}), changes) ?? {};
     return { ...rule, ...checkFlowSettings(settings, rule) };
   } catch (error) {
     if (!(error instanceof FlowSettingError)) throw error;
@@ -223,7 +233,7 @@ function withChanges(rule: WantedRule, old: RuleRow | undefined, changes: FlowCh
   }
 }
 
-async function requireRule({ client, parameters }: Run): Promise<RuleRow> {
+async function requireRule({ client, parameters }: CommandRun): Promise<RuleRow> {
   const [pattern = ""] = parameters;
   const [rule] = (await readRules(client, pattern)).rules;
   if (rule !== undefined) return rule;
@@ -231,11 +241,11 @@ async function requireRule({ client, parameters }: Run): Promise<RuleRow> {
   throw notFound(`There is no rule ${pattern}`, advice);
 }
 
-function limitOf({ concurrency }: WantedRule): string {
+function limitOf({ concurrency }: RuleDefinition): string {
   return concurrency === undefined ? "unlimited" : String(concurrency);
 }
 
-function sentenceOf(rule: WantedRule): string {
+function sentenceOf(rule: RuleDefinition): string {
   const flow = describeFlow(rule);
   const unlimited = flow === "" ? "any number of calls" : "";
   const many = rule.concurrency === undefined ? unlimited : `${rule.concurrency} at a time`;

@@ -4,19 +4,23 @@ import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import type { AppliedSet, SetChange } from "#core/api-types/schedules";
 import { type ErrorCode, findErrorDefinition } from "#core/errors/index";
-import { type Run, runs } from "../../command.ts";
+import { type CommandRun, withAction } from "../../command.ts";
 import { EXIT_SERVER, OperatorError } from "../../operator/operator-error.ts";
 import {
   type ApplyOptions,
   applyFile,
   applyingCommand,
-  type Declaration,
-  type SetKind,
+  type DeclaredSetKind,
+  type SetDeclaration,
 } from "../declared-sets.ts";
 
 type Options = ApplyOptions & { readonly force?: true };
 
-const SCHEDULES: SetKind = { noun: "schedule", key: "name", keeps: ["schedules", "*", "json"] };
+const SCHEDULES: DeclaredSetKind = {
+  noun: "schedule",
+  key: "name",
+  keeps: ["schedules", "*", "json"],
+};
 /** Matches a progress line of the response. */
 const PROGRESS = /\{"done":(\d+),"of":(\d+)\}/;
 /** Requests progress lines. A server that cannot stream them responds with plain JSON. */
@@ -27,15 +31,15 @@ export function applyCommand(): Command {
     "--force",
     "also if a handler is not registered yet",
   );
-  return runs<Options>(command, (run) =>
+  return withAction<Options>(command, (run) =>
     applyFile(run, SCHEDULES, (set, body) => apply(run, set, body)),
   );
 }
 
 async function apply(
-  { client, options, terminal }: Run<Options>,
+  { client, options, terminal }: CommandRun<Options>,
   set: string,
-  body: Declaration,
+  body: SetDeclaration,
 ): Promise<readonly SetChange[]> {
   const { dryRun, force, replace } = options;
   const onPiece = (piece: Buffer): void => {

@@ -1,11 +1,11 @@
 /** Formats schedules for display. */
 import { layOutJson, printJson } from "#base/json-text";
 import type { ScheduleReply } from "#core/api-types/schedules";
-import type { Run } from "../../command.ts";
+import type { CommandRun } from "../../command.ts";
 import { renderTable } from "../../operator/table.ts";
 import { inScope } from "../scope-option.ts";
 
-type Printer = Pick<Run, "times" | "options">;
+type Printer = Pick<CommandRun, "times" | "options">;
 
 /** Renders a table with a row for each schedule. */
 export function listSchedules(schedules: readonly ScheduleReply[], { times }: Printer): string {

@@ -1,7 +1,7 @@
 import type { ScheduleList, ScheduleReply } from "#core/api-types/schedules";
 import type { AdminClient, AdminRequest } from "../admin-client.ts";
 
-export const ROUTE = "/stet/schedules";
+export const SCHEDULES_PATH = "/stet/schedules";
 const PAGE = 1_000;
 
 /**
@@ -19,7 +19,7 @@ export function callSchedule(
 export async function readSchedules(client: AdminClient): Promise<readonly ScheduleReply[]> {
   const schedules: ScheduleReply[] = [];
   for (let after: string | undefined; ; ) {
-    const page = await client.call<ScheduleList>(ROUTE, {
+    const page = await client.call<ScheduleList>(SCHEDULES_PATH, {
       query: { limit: PAGE, after },
       keeps: ["schedules", "*", "definition", "json"],
     });

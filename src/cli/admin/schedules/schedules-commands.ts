@@ -8,22 +8,22 @@ import type {
 } from "#core/api-types/schedules";
 import {
   adminCommand,
+  type CommandRun,
   changingCommand,
   commandGroup,
-  type Run,
-  runs,
+  withAction,
   withConfirmation,
 } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { applyCommand } from "./apply-schedules.ts";
 import { describeSchedule, describeTimes, listSchedules } from "./describe-schedule.ts";
-import { callSchedule, ROUTE, readSchedules } from "./read-schedules.ts";
+import { callSchedule, readSchedules, SCHEDULES_PATH } from "./read-schedules.ts";
 
 /** Maximum number of schedule names in a message. */
 const SHOWN_MAX = 10;
 
-const pathOf = (name: string) => ROUTE + urlPath`/${name}`;
+const pathOf = (name: string) => SCHEDULES_PATH + urlPath`/${name}`;
 
 export function schedulesCommands(): Command {
   return commandGroup("schedules", "calls at set times", [
@@ -109,26 +109,30 @@ function putCommand(name: "create" | "change"): Command {
       ).choices(["none", "last", "all"]),
     )
     .option("--force", "also if the handler is not registered yet");
-  return runs<Definition>(command, async (run) => {
+  return withAction<Definition>(command, async (run) => {
     const [given = ""] = run.parameters;
-    const asked = fieldsOf(run.options);
+    const requested = fieldsOf(run.options);
     const query = { force: run.options.force };
-    const calls = asked["call"] === undefined ? "" : `, which calls ${asked["call"]}`;
+    const calls = requested["call"] === undefined ? "" : `, which calls ${requested["call"]}`;
     await run.confirmHere(`${isNew ? "Create" : "Change"} the schedule ${given}${calls}.`);
     const schedule = isNew
-      ? await callSchedule(run.client, ROUTE, {
+      ? await callSchedule(run.client, SCHEDULES_PATH, {
           method: "POST",
           query,
-          body: { name: given, ...asked },
+          body: { name: given, ...requested },
         })
-      : await change(run, given, asked);
+      : await change(run, given, requested);
     run.report(schedule, () => describeTimes(schedule).join("\n"));
-    tellOfSet(run, schedule, isNew ? "created" : "changed");
+    warnOfDeclaredSet(run, schedule, isNew ? "created" : "changed");
   });
 }
 
 /** Warns if a file declares the schedule, since applying that file again undoes the change. */
-function tellOfSet({ note }: Run, { definition }: ScheduleReply, done: string): void {
+function warnOfDeclaredSet(
+  { note }: CommandRun,
+  { definition }: ScheduleReply,
+  done: string,
+): void {
   const { set } = definition;
   if (set === undefined || done === "created") return;
   note(`It is declared in a file, of the set "${set}", which undoes this when it is applied`);
@@ -141,16 +145,16 @@ const EXCLUSIVE = [
 ];
 
 async function change(
-  { client, options }: Run<Definition>,
+  { client, options }: CommandRun<Definition>,
   name: string,
-  asked: Readonly<Record<string, unknown>>,
+  requested: Readonly<Record<string, unknown>>,
 ): Promise<ScheduleReply> {
-  const given = Object.entries(asked).filter(([, value]) => value !== "");
-  const taken = Object.keys(asked).filter((field) => asked[field] === "");
+  const given = Object.entries(requested).filter(([, value]) => value !== "");
+  const taken = Object.keys(requested).filter((field) => requested[field] === "");
   const { definition, revision } = await callSchedule(client, pathOf(name));
-  const replaced = EXCLUSIVE.filter((fields) => fields.some((field) => field in asked)).flat();
+  const replaced = EXCLUSIVE.filter((fields) => fields.some((field) => field in requested)).flat();
   // An offset applies only to `--every`, so drop it when the schedule changes to other times.
-  if ("cron" in asked || "at" in asked) replaced.push("offset");
+  if ("cron" in requested || "at" in requested) replaced.push("offset");
   const before = Object.entries(definition).filter(
     ([field]) => !taken.includes(field) && !replaced.includes(field),
   );
@@ -210,7 +214,7 @@ function listCommand(): Command {
   const command = adminCommand("list", "show all schedules: next time, last result, calls").alias(
     "ls",
   );
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const schedules = await readSchedules(run.client);
     run.report({ schedules }, () => listSchedules(schedules, run));
   });
@@ -218,7 +222,7 @@ function listCommand(): Command {
 
 function showCommand(): Command {
   const command = adminCommand("show", "show a schedule with its last results").argument("<name>");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const schedule = await callSchedule(run.client, pathOf(run.parameters[0] ?? ""));
     run.report(schedule, () => describeSchedule(schedule, run));
   });
@@ -236,7 +240,7 @@ function pauseCommand(verb: "pause" | "resume", description: string): Command {
     .argument("[name]")
     .option("--all", all)
     .option("--set <name>", "the same for the schedules of one file");
-  return runs<PauseOptions>(command, async (run) => {
+  return withAction<PauseOptions>(command, async (run) => {
     const { all: isAll, set } = run.options;
     const [name] = run.parameters;
     const given = [name, isAll, set].filter((value) => value !== undefined);
@@ -252,7 +256,7 @@ function pauseCommand(verb: "pause" | "resume", description: string): Command {
   });
 }
 
-async function pauseMany(run: Run<PauseOptions>, verb: "pause" | "resume"): Promise<void> {
+async function pauseMany(run: CommandRun<PauseOptions>, verb: "pause" | "resume"): Promise<void> {
   const { set } = run.options;
   const path = `/stet/${verb}-schedules`;
   const reply = await run.client.call<BulkScheduleChange>(path, { method: "POST", query: { set } });
@@ -271,7 +275,7 @@ function triggerCommand(): Command {
   const command = withConfirmation(
     adminCommand("trigger", "call now, in addition to the set times"),
   ).argument("<name>");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const [name = ""] = run.parameters;
     await run.confirmHere(`Call what the schedule ${name} calls, now.`);
     const path = `${pathOf(name)}/trigger`;
@@ -294,7 +298,7 @@ function backfillCommand(): Command {
     .requiredOption("--start <time>", "first time that may be due")
     .option("--end <time>", "last time that may be due; by default now")
     .option("--every <duration>", "time between two calls; by default 1s");
-  return runs<Range>(command, async (run) => {
+  return withAction<Range>(command, async (run) => {
     const { start, end, every } = run.options;
     const [name = ""] = run.parameters;
     await run.confirmHere(`Call ${name} for each time from ${start} to ${end ?? "now"}.`);
@@ -310,7 +314,7 @@ function deleteCommand(): Command {
   const command = changingCommand("delete", "delete a schedule; running calls continue").argument(
     "<name>",
   );
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const [name = ""] = run.parameters;
     const schedule = await callSchedule(run.client, pathOf(name));
     await run.confirm(`${name} calls ${schedule.definition.call}, ${schedule.when}.`);

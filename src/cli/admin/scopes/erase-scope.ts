@@ -5,16 +5,16 @@
 import type { Command } from "commander";
 import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
-import { changingCommand, type Run, runs } from "../../command.ts";
+import { type CommandRun, changingCommand, withAction } from "../../command.ts";
 import { EXIT_FORBIDDEN, isTemporary, OperatorError } from "../../operator/operator-error.ts";
 import type { AdminRequest } from "../admin-client.ts";
-import { ROUTE } from "../schedules/read-schedules.ts";
+import { SCHEDULES_PATH } from "../schedules/read-schedules.ts";
 import { checkScope } from "../scope-option.ts";
 import {
   countScope,
   fromScope,
   hasLimitedToken,
-  isEmpty,
+  isScopeEmpty,
   printCounts,
   type ScopeCounts,
   schedulesOf,
@@ -53,7 +53,7 @@ export function eraseScopeCommand(): Command {
   const command = changingCommand("erase", "remove all data of a scope, and kill its invocations")
     .argument("<scope>", "the scope")
     .option("--per-second <count>", "how fast invocations are killed and purged", "1000");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const { client } = run;
     const scope = checkScope(run.parameters[0] ?? "");
     if (await hasLimitedToken(client)) {
@@ -62,28 +62,28 @@ export function eraseScopeCommand(): Command {
       throw new OperatorError("ROLE_INSUFFICIENT", text, { exitCode: EXIT_FORBIDDEN, advice });
     }
     const found = await countScope(client, scope);
-    const facts = { scope, found, not_erased: NOT_ERASED };
+    const summary = { scope, found, not_erased: NOT_ERASED };
     const plan = () => printCounts(run, found);
     if (run.options.dryRun === true) {
-      return void run.report({ ...facts, dry_run: true }, () => withRemainder(plan()));
+      return void run.report({ ...summary, dry_run: true }, () => withRemainder(plan()));
     }
-    if (isEmpty(found)) {
+    if (isScopeEmpty(found)) {
       const text = withRemainder(`The scope ${scope} has no data: nothing was erased`);
-      return void run.report({ ...facts, left: found }, text);
+      return void run.report({ ...summary, left: found }, text);
     }
     run.show(plan());
     await run.confirm(`Erase all this of the scope "${scope}"? This cannot be undone.`, scope);
     const erasure = new Erasure(run, scope);
     let left = found;
-    for (let round = 0; round < ROUNDS_MAX && !isEmpty(left); round++) {
+    for (let round = 0; round < ROUNDS_MAX && !isScopeEmpty(left); round++) {
       await erasure.remove(left).finally(() => run.terminal.status(""));
       left = await countScope(client, scope);
     }
-    if (isEmpty(left)) {
-      return void run.report({ ...facts, left }, withRemainder(`Erased the scope ${scope}`));
+    if (isScopeEmpty(left)) {
+      return void run.report({ ...summary, left }, withRemainder(`Erased the scope ${scope}`));
     }
     const refusals = [...erasure.refusals];
-    run.report({ ...facts, left, refusals }, () =>
+    run.report({ ...summary, left, refusals }, () =>
       [`The scope ${scope} still has data:`, printCounts(run, left), ...refusals].join("\n"),
     );
     run.note("Stop what still calls this scope, and repeat the command");
@@ -95,7 +95,7 @@ function withRemainder(text: string): string {
   return [
     text,
     "This command does not reach:",
-    ...NOT_ERASED.map((place) => `- ${place}`),
+    ...NOT_ERASED.map((item) => `- ${item}`),
     'In a cluster that encrypts, "stet keys destroy" makes the encrypted copies unreadable.',
   ].join("\n");
 }
@@ -103,10 +103,10 @@ function withRemainder(text: string): string {
 /** Removes the data of a scope through the admin API, and collects the server's refusals. */
 class Erasure {
   readonly refusals = new Set<string>();
-  readonly #run: Run;
+  readonly #run: CommandRun;
   readonly #scope: string;
 
-  constructor(run: Run, scope: string) {
+  constructor(run: CommandRun, scope: string) {
     this.#run = run;
     this.#scope = scope;
   }
@@ -118,7 +118,7 @@ class Erasure {
   async remove(counts: ScopeCounts): Promise<void> {
     for await (const page of schedulesOf(this.#run.client, this.#scope)) {
       await forEachLimited(page, CONCURRENCY, ({ name }) =>
-        this.#send(ROUTE + urlPath`/${name}`, { method: "DELETE" }),
+        this.#send(SCHEDULES_PATH + urlPath`/${name}`, { method: "DELETE" }),
       );
     }
     // Kill the newest first. Otherwise a queued call would start when the call ahead of it is

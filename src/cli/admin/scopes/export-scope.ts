@@ -2,12 +2,12 @@
 import type { Command } from "commander";
 import { layOutJson, printJson } from "#base/json-text";
 import type { PayloadPage } from "#core/api-types/views";
-import { adminCommand, type Run, runs } from "../../command.ts";
+import { adminCommand, type CommandRun, withAction } from "../../command.ts";
 import { notFound, OperatorError } from "../../operator/operator-error.ts";
 import { payloadFields } from "../calls/payloads.ts";
 import { RowSplitter } from "../row-splitter.ts";
 import { checkScope } from "../scope-option.ts";
-import { isOneOf, literal } from "../sql-text.ts";
+import { sqlLiteral, sqlOneOf } from "../sql-text.ts";
 import { ExportFile } from "./export-file.ts";
 import { fromScope, hasLimitedToken, hasStreams, printCounts, schedulesOf } from "./scope-data.ts";
 
@@ -23,7 +23,7 @@ export function exportScopeCommand(): Command {
     .argument("<scope>", "the scope")
     .argument("<file>", "where to write it")
     .option("-f, --force", "replace the file if it exists");
-  return runs<{ readonly force?: true }>(command, async (run) => {
+  return withAction<{ readonly force?: true }>(command, async (run) => {
     const [given = "", path = ""] = run.parameters;
     const scope = checkScope(given);
     // Fail early: the node refuses this query for a role that would get rows without their
@@ -47,12 +47,12 @@ export function exportScopeCommand(): Command {
 }
 
 class ScopeExport {
-  readonly #run: Run;
+  readonly #run: CommandRun;
   readonly #scope: string;
   readonly #file: ExportFile;
   #lineCount = 0;
 
-  constructor(run: Run, scope: string, file: ExportFile) {
+  constructor(run: CommandRun, scope: string, file: ExportFile) {
     this.#run = run;
     this.#scope = scope;
     this.#file = file;
@@ -73,7 +73,7 @@ class ScopeExport {
     for (let after: string | undefined = ""; after !== undefined; ) {
       const from = fromScope("sys_invocation_status", this.#scope);
       const rows: readonly { readonly id: string }[] = await client.rows(
-        `SELECT id ${from} AND id > ${literal(after)} ORDER BY id LIMIT ${IDS_AT_ONCE}`,
+        `SELECT id ${from} AND id > ${sqlLiteral(after)} ORDER BY id LIMIT ${IDS_AT_ONCE}`,
       );
       const ids = rows.map(({ id }) => id);
       for (let start = 0; start < ids.length; start += INVOCATIONS_AT_ONCE) {
@@ -84,7 +84,7 @@ class ScopeExport {
   }
 
   async #copyInvocations(ids: readonly string[]): Promise<void> {
-    const where = `WHERE ${isOneOf("id", ids)}`;
+    const where = `WHERE ${sqlOneOf("id", ids)}`;
     await this.#copy("invocation", `SELECT * FROM sys_invocation ${where} ORDER BY id`);
     await this.#copy("journal_entry", `SELECT ${JOURNAL_COLUMNS} FROM sys_journal ${where}`);
     await this.#copy("journal_event", `SELECT * FROM sys_journal_events ${where}`);

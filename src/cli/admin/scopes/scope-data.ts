@@ -1,11 +1,11 @@
 /** Queries the data that a scope has in a cluster. */
 import type { ScheduleList, ScheduleReply } from "#core/api-types/schedules";
-import type { Run } from "../../command.ts";
+import type { CommandRun } from "../../command.ts";
 import { EXIT_FORBIDDEN, type OperatorError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 import { OPERATIONS_PATH } from "../invocations/follow-operation.ts";
-import { ROUTE } from "../schedules/read-schedules.ts";
-import { literal } from "../sql-text.ts";
+import { SCHEDULES_PATH } from "../schedules/read-schedules.ts";
+import { sqlLiteral } from "../sql-text.ts";
 
 /** The number of items of each kind in a scope. */
 export type ScopeCounts = Readonly<
@@ -16,7 +16,7 @@ const SCHEDULES_AT_ONCE = 1_000;
 
 /** Returns the FROM and WHERE clauses that select a scope's rows in a table. */
 export function fromScope(table: string, scope: string): string {
-  return `FROM ${table} WHERE scope = ${literal(scope)}`;
+  return `FROM ${table} WHERE scope = ${sqlLiteral(scope)}`;
 }
 
 export async function countScope(client: AdminClient, scope: string): Promise<ScopeCounts> {
@@ -36,11 +36,14 @@ export async function countScope(client: AdminClient, scope: string): Promise<Sc
   };
 }
 
-export function isEmpty(counts: ScopeCounts): boolean {
+export function isScopeEmpty(counts: ScopeCounts): boolean {
   return Object.values(counts).every((count) => count === 0);
 }
 
-export function printCounts({ table }: Run, counts: Readonly<Record<string, number>>): string {
+export function printCounts(
+  { table }: CommandRun,
+  counts: Readonly<Record<string, number>>,
+): string {
   const rows = Object.entries(counts).map(([kind, count]) => [kind.replace("_", " "), count]);
   return table(["KIND", "COUNT"], rows);
 }
@@ -52,7 +55,7 @@ export async function* schedulesOf(
 ): AsyncIterable<readonly ScheduleReply[]> {
   let after: string | undefined;
   do {
-    const page: ScheduleList = await client.call(ROUTE, {
+    const page: ScheduleList = await client.call(SCHEDULES_PATH, {
       query: { limit: SCHEDULES_AT_ONCE, after },
       keeps: ["schedules", "*", "definition", "json"],
     });

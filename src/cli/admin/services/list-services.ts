@@ -1,16 +1,16 @@
 import type { Command } from "commander";
 import { printReports } from "#core/api-types/registry";
-import { runs, watchedCommand } from "../../command.ts";
+import { watchedCommand, withAction } from "../../command.ts";
 import {
-  addressOf,
+  deploymentAddressOf,
   handlerRows,
-  kindOf,
   readDeployment,
   readDeployments,
   readService,
   readServices,
+  serviceKindOf,
 } from "../registry.ts";
-import { summarize } from "../releases/release-words.ts";
+import { summarizeRelease } from "../releases/release-words.ts";
 
 interface ListOptions {
   readonly publicOnly?: true;
@@ -22,14 +22,14 @@ export function listServicesCommand(): Command {
     .alias("ls")
     .option("--public-only", "only those that clients may call")
     .option("--extra", "also show their handlers and addresses");
-  return runs<ListOptions>(command, async (run) => {
+  return withAction<ListOptions>(command, async (run) => {
     const { publicOnly, extra } = run.options;
     const [all, deployments] = await Promise.all([
       readServices(run.client),
       readDeployments(run.client),
     ]);
     const services = all.filter((service) => publicOnly !== true || service.public);
-    const addresses = new Map(deployments.map((each) => [each.id, addressOf(each)]));
+    const addresses = new Map(deployments.map((each) => [each.id, deploymentAddressOf(each)]));
     const headers = ["NAME", "TYPE", "REVISION", "PUBLIC", "DEPLOYMENT"];
     if (extra === true) headers.push("ADDRESS", "HANDLERS");
     run.report({ services }, () =>
@@ -37,7 +37,7 @@ export function listServicesCommand(): Command {
         headers,
         services.map((service) => [
           service.name,
-          kindOf(service),
+          serviceKindOf(service),
           service.revision,
           service.public,
           service.deployment_id,
@@ -56,7 +56,7 @@ export function describeServiceCommand(): Command {
   const command = watchedCommand("describe", "show a service: handlers, deployments, settings")
     .alias("get")
     .argument("<name>", "name of the service");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const service = await readService(run.client, run.parameters[0] ?? "");
     const [deployment, all] = await Promise.all([
       readDeployment(run.client, service.deployment_id),
@@ -73,10 +73,10 @@ export function describeServiceCommand(): Command {
     const { inForce, warnings } = printReports([service]);
     run.report({ ...service, deployment, ...lists }, () => {
       const fields = [
-        ["type", kindOf(service)],
+        ["type", serviceKindOf(service)],
         ["revision", service.revision],
         ["public", service.public],
-        ["deployment", `${deployment.id}, ${addressOf(deployment)}`],
+        ["deployment", `${deployment.id}, ${deploymentAddressOf(deployment)}`],
         ["SDK", deployment.sdk_version],
         ["registered", run.times.at(deployment.created_at)],
         ["documentation", service.documentation],
@@ -84,12 +84,12 @@ export function describeServiceCommand(): Command {
           (each) =>
             [
               `revision ${each.own.revision}`,
-              `${each.id}, ${addressOf(each)}${each.release ? `: ${summarize(each.release)}` : ""}`,
+              `${each.id}, ${deploymentAddressOf(each)}${each.release ? `: ${summarizeRelease(each.release)}` : ""}`,
             ] as const,
         ),
       ] as const;
       const known = fields.filter(([, value]) => value !== undefined && value !== null);
-      const rows = older.map((each) => [each.own.revision, each.id, addressOf(each)]);
+      const rows = older.map((each) => [each.own.revision, each.id, deploymentAddressOf(each)]);
       return [
         run.table([service.name, ""], known),
         "",

@@ -6,12 +6,18 @@ import { printReports, type ServiceReply } from "#core/api-types/registry";
 import { POLICY_FIELDS } from "#core/model/flow-metadata";
 import { SERVICE_SETTINGS } from "#core/model/index";
 import { PERSISTENT_SETTINGS } from "#core/model/object-settings";
-import { adminCommand, changingCommand, commandGroup, type Run, runs } from "../../command.ts";
+import {
+  adminCommand,
+  type CommandRun,
+  changingCommand,
+  commandGroup,
+  withAction,
+} from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { editText } from "../editor.ts";
 import { readService } from "../registry.ts";
-import { foresee, noteLasting } from "./service-expiry.ts";
+import { forecastExpiry, noteLastingSettings } from "./service-expiry.ts";
 
 /** Read-only settings, which only the deployment sets. */
 const SHOWN_ONLY: readonly (readonly [name: string, description: string])[] = [
@@ -36,7 +42,7 @@ export function serviceConfigCommands(): Command {
   patch.addOption(withdraw.choices(PERSISTENT_SETTINGS));
   const about = "settings of a service; registering it again resets all but those of expiry";
   return commandGroup("config", about, [
-    runs(view, async (run) => {
+    withAction(view, async (run) => {
       const service = await readService(run.client, run.parameters[0] ?? "");
       const changeable = SERVICE_SETTINGS.map(
         ({ name, description }) => [name, description] as const,
@@ -49,9 +55,9 @@ export function serviceConfigCommands(): Command {
       run.report({ name: service.name, ...picked }, () =>
         run.table(["SETTING", "VALUE", "WHAT IT IS"], rows),
       );
-      noteLasting(run, service);
+      noteLastingSettings(run, service);
     }),
-    runs(edit, async (run) => {
+    withAction(edit, async (run) => {
       const service = await readService(run.client, run.parameters[0] ?? "");
       const known = SERVICE_SETTINGS.filter((each) => (service[each.name] ?? null) !== null);
       const before = printToml(Object.fromEntries(known.map(({ name }) => [name, service[name]])));
@@ -64,7 +70,7 @@ export function serviceConfigCommands(): Command {
       const edited = { text: `${hints}\n${before}`, extension: "toml", use };
       return editText(edited, run.environment.variables);
     }),
-    runs<Record<string, string>>(patch, async (run) => {
+    withAction<Record<string, string>>(patch, async (run) => {
       const options = run.options as Readonly<Record<string, string>>;
       const given = SERVICE_SETTINGS.flatMap(({ name, type }) => {
         const value = options[camelCase(name)];
@@ -82,7 +88,7 @@ export function serviceConfigCommands(): Command {
 }
 
 async function applyChanges(
-  run: Run,
+  run: CommandRun,
   service: ServiceReply,
   wanted: Readonly<Record<string, unknown>>,
   withdrawn: readonly string[] = [],
@@ -102,7 +108,7 @@ async function applyChanges(
   const plan = ["withdraw", ...PERSISTENT_SETTINGS].some((name) => name in body)
     ? await run.client.call<{ readonly expiry?: ExpiryForecast[] }>(path, dryRun)
     : {};
-  const { expiry, warning } = await foresee(run, plan.expiry);
+  const { expiry, warning } = await forecastExpiry(run, plan.expiry);
   if (rows.length === 0 || run.options.dryRun === true) {
     const isDry = run.options.dryRun === true;
     run.report({ changes: body, dry_run: isDry, expiry }, () =>
@@ -125,7 +131,7 @@ async function applyChanges(
   run.report(changed, `${service.name} is changed`);
   const { inForce, warnings } = printReports([changed]);
   for (const line of [...inForce, ...warnings]) run.note(line);
-  noteLasting(run, changed);
+  noteLastingSettings(run, changed);
   return 0;
 }
 

@@ -5,7 +5,7 @@ import { describeForecast, type ExpiryForecast, finishForecast } from "#core/api
 import type { ServiceReply } from "#core/api-types/registry";
 import type { ObjectView } from "#core/api-types/views";
 import { OBJECT_METADATA, PERSISTENT_SETTINGS } from "#core/model/object-settings";
-import { adminCommand, type Run, runs } from "../../command.ts";
+import { adminCommand, type CommandRun, withAction } from "../../command.ts";
 import { readService } from "../registry.ts";
 
 const WALKING = "Stet is going through the objects after a change, and none expires until then";
@@ -14,7 +14,7 @@ export function serviceExpiryCommand(): Command {
   const command = adminCommand("expiry", "count the objects of a service by when they expire")
     .argument("<service>", "name of the virtual object")
     .option("--expires-after <duration>", "count as if it had this time; changes nothing");
-  return runs<{ readonly expiresAfter?: string }>(command, async (run) => {
+  return withAction<{ readonly expiresAfter?: string }>(command, async (run) => {
     const service = await readService(run.client, run.parameters[0] ?? "");
     const { expiresAfter } = run.options;
     const query = expiresAfter === undefined ? {} : { expires_after: expiresAfter };
@@ -22,7 +22,7 @@ export function serviceExpiryCommand(): Command {
     const forecast = await countOn(run, first);
     run.report(forecast, () => describeForecast(forecast));
     if (forecast.is_walking) run.note(WALKING);
-    noteLasting(run, service);
+    noteLastingSettings(run, service);
   });
 }
 
@@ -30,7 +30,10 @@ function pathOf(service: string) {
   return urlPath`/stet/services/${service}/expiry`;
 }
 
-async function countOn({ client, terminal }: Run, first: ExpiryForecast): Promise<ExpiryForecast> {
+async function countOn(
+  { client, terminal }: CommandRun,
+  first: ExpiryForecast,
+): Promise<ExpiryForecast> {
   try {
     return await finishForecast(first, (query, objects) => {
       terminal.status(`Counting the objects of ${first.service}: ${objects} so far`);
@@ -46,7 +49,10 @@ async function countOn({ client, terminal }: Run, first: ExpiryForecast): Promis
  * @returns the forecasts, and a warning to put before the prompt, which is empty unless state would
  *   expire immediately
  */
-export async function foresee(run: Run, firstPages: readonly ExpiryForecast[] | undefined) {
+export async function forecastExpiry(
+  run: CommandRun,
+  firstPages: readonly ExpiryForecast[] | undefined,
+) {
   const forecasts: ExpiryForecast[] = [];
   for (const first of firstPages ?? []) forecasts.push(await countOn(run, first));
   for (const forecast of forecasts) run.note(describeForecast(forecast));
@@ -60,7 +66,7 @@ export async function foresee(run: Run, firstPages: readonly ExpiryForecast[] | 
  * Prints a note for each setting that overrides the service's metadata. The service reports only
  * those settings that an operator has set.
  */
-export function noteLasting(run: Run, service: ServiceReply): void {
+export function noteLastingSettings(run: CommandRun, service: ServiceReply): void {
   for (const name of PERSISTENT_SETTINGS) {
     if (typeof service[name] !== "string") continue;
     run.note(
@@ -71,17 +77,17 @@ export function noteLasting(run: Run, service: ServiceReply): void {
 }
 
 /** Whether a setting or the metadata configures expiry for the service's objects. */
-export function namesExpiry({ expires_after: set, metadata = {} }: ServiceReply): boolean {
+export function configuresExpiry({ expires_after: set, metadata = {} }: ServiceReply): boolean {
   return set !== undefined || OBJECT_METADATA.expires_after in (metadata as object);
 }
 
 /** Prints when an object expires, if its service has expiry configured. */
 export async function noteExpiry(
-  run: Run,
+  run: CommandRun,
   { service, key, scope }: Record<"service" | "key", string> & { scope?: string | undefined },
 ): Promise<void> {
   // A key such as `..` cannot be part of a URL path.
-  if (!isSegment(key) || !namesExpiry(await readService(run.client, service))) return;
+  if (!isSegment(key) || !configuresExpiry(await readService(run.client, service))) return;
   const query = { preview: 0, ...(scope !== undefined && { scope }) };
   const path = urlPath`/stet/objects/${service}/${key}`;
   const { expiry, as_of } = await run.client.call<ObjectView>(path, { query });

@@ -3,13 +3,18 @@ import type { Summary } from "#core/api-types/lists";
 import type { ServiceReply } from "#core/api-types/registry";
 import { UNFINISHED } from "#core/filter-words/index";
 import { instanceOf } from "#core/model/index";
-import { type Run, runs, watchedCommand } from "../../command.ts";
+import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { INVOCATION_COLUMNS, type InvocationRow } from "../invocations/invocation-row.ts";
-import { explainAll, findHolders, findStates, stateOfStatus } from "../invocations/reasons.ts";
-import { kindOf, readService, readServices } from "../registry.ts";
+import {
+  explainInvocations,
+  findHolderStates,
+  findHolders,
+  stateOfStatus,
+} from "../invocations/reasons.ts";
+import { readService, readServices, serviceKindOf } from "../registry.ts";
 import { tableWithScopes } from "../scope-option.ts";
-import { isOneOf, literal } from "../sql-text.ts";
+import { sqlLiteral, sqlOneOf } from "../sql-text.ts";
 
 interface StatusOptions {
   readonly lockedKeysLimit: string;
@@ -42,10 +47,10 @@ export function serviceStatusCommand(): Command {
     .option("--locked-keys-limit <count>", "number of keys with queues to show", "5")
     .option("--sample-invocations-limit <count>", "number of calls to show of one service", "5")
     .addOption(new Option("--locked-key-held-threshold-second <seconds>").hideHelp());
-  return runs<StatusOptions>(command, showStatus);
+  return withAction<StatusOptions>(command, showStatus);
 }
 
-async function showStatus(run: Run<StatusOptions>): Promise<0> {
+async function showStatus(run: CommandRun<StatusOptions>): Promise<0> {
   const { client, parameters, options } = run;
   const [name] = parameters;
   const services =
@@ -58,7 +63,7 @@ async function showStatus(run: Run<StatusOptions>): Promise<0> {
     name === undefined || samples === 0 ? [] : findRecent(run, name, samples),
   ]);
   const [explained, holders] = await Promise.all([
-    explainAll(recent, run),
+    explainInvocations(recent, run),
     findHolders(keys, client),
   ]);
   const held = keys.map((row) => ({
@@ -69,7 +74,7 @@ async function showStatus(run: Run<StatusOptions>): Promise<0> {
   // Use the summary for tables: SQL reports an invocation as running until it is suspended, even
   // while it only waits.
   const summary = options.json === true ? undefined : await client.find<Summary>("/stet/summary");
-  const stateOf = await findStates(run, summary === undefined ? [] : [...holders.values()]);
+  const stateOf = await findHolderStates(run, summary === undefined ? [] : [...holders.values()]);
   run.report({ services: withCounts(services, counts), keys: held, invocations }, () => {
     const parts = [printCounts(run, services, counts, summary)];
     if (keys.length > 0) {
@@ -92,8 +97,8 @@ async function showStatus(run: Run<StatusOptions>): Promise<0> {
   return 0;
 }
 
-function countInvocations({ client }: Run, name: string | undefined) {
-  const filter = name === undefined ? "" : ` AND target_service_name = ${literal(name)}`;
+function countInvocations({ client }: CommandRun, name: string | undefined) {
+  const filter = name === undefined ? "" : ` AND target_service_name = ${sqlLiteral(name)}`;
   return client.rows<CountRow>(
     "SELECT target_service_name AS service, target_handler_name AS handler, status, " +
       "COUNT(1) AS count, MIN(created_at) AS since, " +
@@ -104,8 +109,8 @@ function countInvocations({ client }: Run, name: string | undefined) {
 }
 
 /** Returns the keys that have queued calls, longest queue first. */
-function findBusyKeys({ client }: Run, name: string | undefined, max: number) {
-  const filter = name === undefined ? "" : ` AND ${isOneOf("target_service_name", [name])}`;
+function findBusyKeys({ client }: CommandRun, name: string | undefined, max: number) {
+  const filter = name === undefined ? "" : ` AND ${sqlOneOf("target_service_name", [name])}`;
   return client.rows<KeyRow>(
     "SELECT target_service_name AS service, target_service_key AS key, COUNT(1) AS waiting, " +
       "scope, MIN(created_at) AS since FROM sys_invocation " +
@@ -114,10 +119,10 @@ function findBusyKeys({ client }: Run, name: string | undefined, max: number) {
   );
 }
 
-function findRecent({ client }: Run, name: string, max: number) {
+function findRecent({ client }: CommandRun, name: string, max: number) {
   return client.rows<InvocationRow>(
     `SELECT ${INVOCATION_COLUMNS} FROM sys_invocation ` +
-      `WHERE target_service_name = ${literal(name)} ORDER BY created_at DESC, id LIMIT ${max}`,
+      `WHERE target_service_name = ${sqlLiteral(name)} ORDER BY created_at DESC, id LIMIT ${max}`,
   );
 }
 
@@ -130,7 +135,7 @@ function withCounts(services: readonly ServiceReply[], counts: readonly CountRow
 }
 
 function printCounts(
-  { table, times }: Run,
+  { table, times }: CommandRun,
   services: readonly ServiceReply[],
   counts: readonly CountRow[],
   summary: Summary | undefined,
@@ -144,7 +149,7 @@ function printCounts(
       );
       return [
         `${service.name}/${handler}`,
-        kindOf(service),
+        serviceKindOf(service),
         ...UNFINISHED.map((state) => (known ? known.counts[state] : countOf(own, state))),
         times.since(oldest?.since),
         oldest?.oldest,

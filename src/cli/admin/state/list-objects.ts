@@ -7,7 +7,7 @@ import {
   type ObjectListWithFields,
 } from "#core/api-types/object-lists";
 import { parseConditions } from "#core/model/object-filters";
-import { runs, watchedCommand } from "../../command.ts";
+import { watchedCommand, withAction } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { type ScopeOptions, scopeChoiceOf, withScope } from "../scope-option.ts";
@@ -33,7 +33,7 @@ export function listObjectsCommand(): Command {
     .option("--sort <field>", "a field or key; with - before it, descending")
     .option("--limit <count>", "objects at most", "50")
     .option("--cursor <cursor>", "continue where an earlier list has ended");
-  return runs<ListOptions>(withScope(command), async (run) => {
+  return withAction<ListOptions>(withScope(command), async (run) => {
     const { sort, where: words = [] } = run.options;
     const choice = scopeChoiceOf(run);
     const scope = choice === false ? "" : choice;

@@ -4,19 +4,19 @@
  */
 import type { Command } from "commander";
 import { layOutJson } from "#base/json-text";
-import { changingCommand, runs } from "../../command.ts";
+import { changingCommand, withAction } from "../../command.ts";
 import type { OperatorError } from "../../operator/operator-error.ts";
-import { givenValue } from "../calls/given-payloads.ts";
+import { readValueArgument } from "../calls/given-payloads.ts";
 import { printPayload } from "../calls/payloads.ts";
 import { shorten } from "../invocations/print-about.ts";
 import { type ScopeOptions, withScope } from "../scope-option.ts";
 import {
-  nameOf,
-  readOne,
-  readToChange,
+  objectNameOf,
+  parseObjectArguments,
+  readObjectState,
+  readStateForUpdate,
   type StoredState,
-  targetOf,
-  WHEN,
+  WRITE_TIMING_NOTE,
   writeState,
 } from "./stored-state.ts";
 
@@ -38,23 +38,24 @@ export function setValueCommand(): Command {
     .argument("[value]", "JSON")
     .option("--file <path>", "take the value from a file; - is the standard input")
     .option("-f, --force", "also if a call has changed this value meanwhile");
-  return runs<SetOptions>(command, async (run) => {
+  return withAction<SetOptions>(command, async (run) => {
     const { client, options } = run;
     const [typed = "", name = "", text] = run.parameters;
     const named = { client, options, parameters: [typed] };
-    const target = targetOf(named);
-    const object = nameOf(target);
-    const value = await givenValue({ text, file: options.file });
+    const target = parseObjectArguments(named);
+    const object = objectNameOf(target);
+    const value = await readValueArgument({ text, file: options.file });
     const compact = layOutJson(value.text);
     const printOld = (state: StoredState) => {
       const old = state.get(name);
       return old === undefined ? "not set" : printPayload(Buffer.from(old));
     };
-    let before = await readToChange(named);
+    let before = await readStateForUpdate(named);
     const was = printOld(before);
     const change = { ...target, name, value };
     const plan = () => `${name} of ${object} is ${shorten(was)}`;
-    if (!(await run.agreeTo(change, plan, `Make it ${shorten(compact)}? ${WHEN}`))) return;
+    if (!(await run.agreeTo(change, plan, `Make it ${shorten(compact)}? ${WRITE_TIMING_NOTE}`)))
+      return;
     for (let tries = 1; ; tries++) {
       try {
         const after = new Map(before).set(name, Buffer.from(compact));
@@ -62,7 +63,7 @@ export function setValueCommand(): Command {
         return void run.report(change, `${name} of ${object} is ${shorten(compact)} now`);
       } catch (error) {
         if ((error as OperatorError).code !== "STATE_CHANGED" || tries === TRIES_MAX) throw error;
-        before = await readOne(named);
+        before = await readObjectState(named);
         if (printOld(before) !== was && options.force !== true) throw error;
       }
     }

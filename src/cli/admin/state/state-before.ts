@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import type { PastValue, StateHistory } from "#core/api-types/views";
-import { adminCommand, runs } from "../../command.ts";
-import { findInvocation, SUBJECT } from "../invocations/describe-invocation.ts";
+import { adminCommand, withAction } from "../../command.ts";
+import { findInvocation, INVOCATION_ARGUMENT_HELP } from "../invocations/describe-invocation.ts";
 import { listPage } from "../invocations/list-page.ts";
 import { withScope } from "../scope-option.ts";
 
@@ -20,8 +20,8 @@ export function stateBeforeCommand(): Command {
   const command = adminCommand(
     "before",
     "show the state of a key before an invocation, and what that made of it",
-  ).argument("<id>", SUBJECT);
-  return runs(withScope(command), async (run) => {
+  ).argument("<id>", INVOCATION_ARGUMENT_HELP);
+  return withAction(withScope(command), async (run) => {
     const { id } = await findInvocation(run);
     // Wait for the SQL index, which the server needs to find the key's other invocations.
     await listPage(run, { limit: 1 });

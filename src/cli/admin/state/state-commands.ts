@@ -1,8 +1,14 @@
 import type { Command } from "commander";
 import { isJson, layOutJson, printJson } from "#base/json-text";
-import { changingCommand, commandGroup, type Run, runs, watchedCommand } from "../../command.ts";
+import {
+  type CommandRun,
+  changingCommand,
+  commandGroup,
+  watchedCommand,
+  withAction,
+} from "../../command.ts";
 import { describeFailure, notFound, usageError } from "../../operator/operator-error.ts";
-import { printPayload, typedJson } from "../calls/payloads.ts";
+import { parseJsonArgument, printPayload } from "../calls/payloads.ts";
 import { editText } from "../editor.ts";
 import {
   adviceOnScopes,
@@ -19,17 +25,17 @@ import { setValueCommand } from "./set-value.ts";
 import { stateBeforeCommand } from "./state-before.ts";
 import {
   findScopesWithState,
-  fromJson,
-  nameOf,
-  readOne,
+  objectNameOf,
+  parseObjectArguments,
+  readObjectState,
+  readStateForUpdate,
   readStates,
-  readToChange,
   type StateChange,
   type StoredState,
-  targetOf,
-  toJson,
+  stateFromJson,
+  stateToJson,
   type ValueFormat,
-  WHEN,
+  WRITE_TIMING_NOTE,
   writeState,
 } from "./stored-state.ts";
 
@@ -70,12 +76,12 @@ function getCommand(): Command {
     "-p, --plain",
     "print JSON and nothing else",
   );
-  return runs<StateOptions>(command, async (run) => {
+  return withAction<StateOptions>(command, async (run) => {
     const { options } = run;
-    const stored = await readOne(run);
+    const stored = await readObjectState(run);
     if (stored.size === 0) run.note(await explainEmpty(run));
     if (options.json === true || options.plain === true) {
-      const state = toJson(stored, options);
+      const state = stateToJson(stored, options);
       return void run.report(state, () => layOutJson(printJson(state)));
     }
     // Format each value separately, so that a value that is not JSON does not hide the rest.
@@ -83,17 +89,17 @@ function getCommand(): Command {
       const bytes = Buffer.from(value);
       const isShown = options.binary === true || isJson(bytes.toString());
       return isShown
-        ? rowsOf(toJson(new Map([[name, value]]), options))
+        ? rowsOf(stateToJson(new Map([[name, value]]), options))
         : [[name, printPayload(bytes)]];
     });
     rows.sort(([left = ""], [right = ""]) => (left < right ? -1 : 1));
     run.show(run.table(["KEY", "VALUE"], rows));
-    if (stored.size > 0) await noteExpiry(run, targetOf(run));
+    if (stored.size > 0) await noteExpiry(run, parseObjectArguments(run));
   });
 }
 
-async function explainEmpty(run: Run<StateOptions>): Promise<string> {
-  const target = targetOf(run);
+async function explainEmpty(run: CommandRun<StateOptions>): Promise<string> {
+  const target = parseObjectArguments(run);
   const advice = adviceOnScopes(await findScopesWithState(run.client, target));
   if (advice === undefined) return inScope("This key has no state", target.scope);
   const where = target.scope === undefined ? "outside scopes" : `in the scope ${target.scope}`;
@@ -102,14 +108,14 @@ async function explainEmpty(run: Run<StateOptions>): Promise<string> {
 
 function editCommand(): Command {
   const command = withForce(withKey(changingCommand("edit", "change the state in an editor")));
-  return runs<StateOptions>(command, async (run) => {
-    const before = await readToChange(run);
-    const shown = layOutJson(printJson(toJson(before, run.options)), 2);
+  return withAction<StateOptions>(command, async (run) => {
+    const before = await readStateForUpdate(run);
+    const shown = layOutJson(printJson(stateToJson(before, run.options)), 2);
     const use = async (text: string): Promise<0> => {
       return change(
         run,
         before,
-        fromJson(typedJson("What was written", text).text, before, run.options),
+        stateFromJson(parseJsonArgument("What was written", text).text, before, run.options),
       );
     };
     return editText({ text: `${shown}\n`, extension: "json", use }, run.environment.variables);
@@ -120,12 +126,12 @@ function patchCommand(): Command {
   const command = withForce(
     withKey(changingCommand("patch", "change parts of the state")),
   ).requiredOption("-p, --patch <json>", "JSON Patch: a list of operations with op, path, value");
-  return runs<StateOptions>(command, async (run) => {
-    const patch = typedJson("--patch", run.options.patch ?? "").text;
+  return withAction<StateOptions>(command, async (run) => {
+    const patch = parseJsonArgument("--patch", run.options.patch ?? "").text;
     if (!patch.startsWith("[")) throw usageError("--patch takes a list of operations");
-    const before = await readToChange(run);
-    const state = patched(printJson(toJson(before, run.options)), patch);
-    return change(run, before, fromJson(state, before, run.options));
+    const before = await readStateForUpdate(run);
+    const state = patched(printJson(stateToJson(before, run.options)), patch);
+    return change(run, before, stateFromJson(state, before, run.options));
   });
 }
 
@@ -141,15 +147,19 @@ function withForce(command: Command): Command {
   return command.option("-f, --force", "also if a call has changed the state meanwhile");
 }
 
-async function change(run: Run<StateOptions>, before: StoredState, after: StoredState): Promise<0> {
+async function change(
+  run: CommandRun<StateOptions>,
+  before: StoredState,
+  after: StoredState,
+): Promise<0> {
   const { options } = run;
-  const target = targetOf(run);
-  const state = toJson(after, options);
+  const target = parseObjectArguments(run);
+  const state = stateToJson(after, options);
   const list = () => run.table(["KEY", "VALUE"], rowsOf(state));
-  const question = `Make this the state of ${nameOf(target)}? ${WHEN}`;
-  if (!(await run.agreeTo({ ...target, state }, list, question))) return 0;
+  const prompt = `Make this the state of ${objectNameOf(target)}? ${WRITE_TIMING_NOTE}`;
+  if (!(await run.agreeTo({ ...target, state }, list, prompt))) return 0;
   await writeState(run.client, { ...target, before, after, force: options.force === true });
-  run.report({ ...target, state }, `${nameOf(target)} has its new state`);
+  run.report({ ...target, state }, `${objectNameOf(target)} has its new state`);
   return 0;
 }
 
@@ -157,7 +167,7 @@ function clearCommand(): Command {
   const command = withForce(
     withScope(changingCommand("clear", "delete the state of a key, or of all keys of a service")),
   ).argument("<query>", "Object or Object/key");
-  return runs<StateOptions>(command, async (run) => {
+  return withAction<StateOptions>(command, async (run) => {
     const { client, options, parameters } = run;
     const [, service = "", key] = /^([^/]*)(?:\/(.*))?$/s.exec(parameters[0] ?? "") ?? [];
     const scope = scopeChoiceOf(run) || undefined;
@@ -167,14 +177,18 @@ function clearCommand(): Command {
     const scopes = isOpen ? await findScopesWithState(client, owners) : [];
     if (states.size === 0) {
       const where = scope === undefined && scopes.length > 0 ? " outside scopes" : "";
-      const name = scope === undefined ? parameters[0] : nameOf(owners);
+      const name = scope === undefined ? parameters[0] : objectNameOf(owners);
       throw notFound(`${name} has no state${where}`, adviceOnScopes(scopes));
     }
     if (scopes.length > 0) run.note(`Its state in ${nameScopes(scopes)} stays: that needs --scope`);
     const cleared = [...states].map(([each, state]) => ({ key: each, names: [...state.keys()] }));
-    const rows = cleared.map((each) => [nameOf({ ...owners, ...each }), each.names.join(", ")]);
+    const rows = cleared.map((each) => [
+      objectNameOf({ ...owners, ...each }),
+      each.names.join(", "),
+    ]);
     const list = () => run.table(["KEY", "STATE"], rows);
-    if (!(await run.agreeTo({ service, scope, cleared }, list, `Forget it? ${WHEN}`))) return 0;
+    if (!(await run.agreeTo({ service, scope, cleared }, list, `Forget it? ${WRITE_TIMING_NOTE}`)))
+      return 0;
     const common = { service, scope, after: new Map(), force: options.force === true };
     const changes = [...states].map(([each, before]) => ({ ...common, key: each, before }));
     const kept = await writeMany(run, changes);
@@ -190,7 +204,10 @@ function clearCommand(): Command {
 }
 
 /** Changes the state of many keys, and returns the keys whose write failed. */
-async function writeMany(run: Run, changes: readonly StateChange[]): Promise<ReadonlySet<string>> {
+async function writeMany(
+  run: CommandRun,
+  changes: readonly StateChange[],
+): Promise<ReadonlySet<string>> {
   const kept = new Set<string>();
   for (let i = 0; i < changes.length; i += WRITTEN_TOGETHER) {
     const together = changes.slice(i, i + WRITTEN_TOGETHER);
@@ -199,7 +216,7 @@ async function writeMany(run: Run, changes: readonly StateChange[]): Promise<Rea
         // With a single key, its error becomes the command's error.
         if (changes.length === 1) throw error;
         kept.add(change.key);
-        run.note(`${nameOf(change)}: ${describeFailure(error).message}`);
+        run.note(`${objectNameOf(change)}: ${describeFailure(error).message}`);
       }),
     );
     await Promise.all(written);

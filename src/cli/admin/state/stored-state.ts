@@ -6,7 +6,7 @@ import { decodeText } from "#base/decode-text";
 import { type JsonText, layOutJson, readJsonText, splitObject } from "#base/json-text";
 import { urlPath } from "#base/url-path";
 import { stateVersion } from "#core/model/index";
-import type { Run } from "../../command.ts";
+import type { CommandRun } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 import { readService } from "../registry.ts";
@@ -18,7 +18,7 @@ import {
   type ScopeOptions,
   scopeChoiceOf,
 } from "../scope-option.ts";
-import { literal } from "../sql-text.ts";
+import { sqlLiteral } from "../sql-text.ts";
 
 /** Values by name, as they are stored. */
 export type StoredState = ReadonlyMap<string, Uint8Array>;
@@ -34,24 +34,24 @@ interface StateRow {
  * Selects the objects of a service in one scope, or outside all scopes. `key` narrows that to one
  * object.
  */
-interface Owners {
+interface ObjectSelector {
   readonly service: string;
   readonly key?: string | undefined;
   readonly scope: string | undefined;
 }
 
-function conditionOf({ service, key }: Owners): string {
-  const ofKey = key === undefined ? "" : ` AND service_key = ${literal(key)}`;
-  return `service_name = ${literal(service)}${ofKey}`;
+function conditionOf({ service, key }: ObjectSelector): string {
+  const ofKey = key === undefined ? "" : ` AND service_key = ${sqlLiteral(key)}`;
+  return `service_name = ${sqlLiteral(service)}${ofKey}`;
 }
 
 /** Returns the first few scopes in which the service or key has state. */
-export function findScopesWithState(client: AdminClient, owners: Owners) {
+export function findScopesWithState(client: AdminClient, owners: ObjectSelector) {
   return findScopes(client, "state", conditionOf(owners));
 }
 
 /** Formats an object's name: `Basket/7`, or `Basket/7 in the scope acme`. */
-export function nameOf({ service, key, scope }: Owners): string {
+export function objectNameOf({ service, key, scope }: ObjectSelector): string {
   return inScope(key === undefined ? service : `${service}/${key}`, scope);
 }
 
@@ -61,7 +61,7 @@ export function nameOf({ service, key, scope }: Owners): string {
  */
 export async function readStates(
   client: AdminClient,
-  owners: Owners,
+  owners: ObjectSelector,
 ): Promise<ReadonlyMap<string, StoredState>> {
   const rows = await client.rows<StateRow>(
     "SELECT service_key, key, value, key_length FROM state " +
@@ -83,13 +83,13 @@ async function requireState(client: AdminClient, name: string): Promise<void> {
   throw usageError(`${name} is a service: only virtual objects and workflows have state`);
 }
 
-type StateRun = Pick<Run<ScopeOptions>, "client" | "parameters" | "options">;
+type StateRun = Pick<CommandRun<ScopeOptions>, "client" | "parameters" | "options">;
 
 /**
  * Parses the object from the arguments: either `Service key`, or `Service/key` as commands print
  * it.
  */
-export function targetOf(run: StateRun) {
+export function parseObjectArguments(run: StateRun) {
   const [first = "", second] = run.parameters;
   const scope = scopeChoiceOf(run) || undefined;
   if (second !== undefined) return { service: first, key: second, scope };
@@ -98,8 +98,8 @@ export function targetOf(run: StateRun) {
   return { service, key, scope };
 }
 
-export async function readOne(run: StateRun): Promise<StoredState> {
-  const target = targetOf(run);
+export async function readObjectState(run: StateRun): Promise<StoredState> {
+  const target = parseObjectArguments(run);
   await requireState(run.client, target.service);
   return (await readStates(run.client, target)).get(target.key) ?? new Map();
 }
@@ -108,16 +108,20 @@ export async function readOne(run: StateRun): Promise<StoredState> {
  * Reads the state of an object that the command is about to change.
  * @throws OperatorError if no scope is given, and the key has state only inside scopes
  */
-export async function readToChange(run: StateRun): Promise<StoredState> {
-  const state = await readOne(run);
+export async function readStateForUpdate(run: StateRun): Promise<StoredState> {
+  const state = await readObjectState(run);
   if (state.size > 0 || run.options.scope !== undefined) return state;
-  const target = targetOf(run);
+  const target = parseObjectArguments(run);
   const scopes = await findScopesWithState(run.client, target);
   if (scopes.length === 0) return state;
-  throw new OperatorError("USAGE", `${nameOf(target)} has state only in ${nameScopes(scopes)}`, {
-    exitCode: 2,
-    advice: `Add --scope ${scopes[0]}, or --no-scope to create another object outside all scopes`,
-  });
+  throw new OperatorError(
+    "USAGE",
+    `${objectNameOf(target)} has state only in ${nameScopes(scopes)}`,
+    {
+      exitCode: 2,
+      advice: `Add --scope ${scopes[0]}, or --no-scope to create another object outside all scopes`,
+    },
+  );
 }
 
 /** The format in which values are printed and entered. */
@@ -130,7 +134,7 @@ export interface ValueFormat {
  * Converts state to a JSON object whose values keep their stored text.
  * @throws OperatorError if a value is not JSON and `binary` is not set
  */
-export function toJson(state: StoredState, { binary }: ValueFormat): Record<string, unknown> {
+export function stateToJson(state: StoredState, { binary }: ValueFormat): Record<string, unknown> {
   const entries = [...state].sort(([left], [right]) => (left < right ? -1 : 1));
   return Object.fromEntries(
     entries.map(([name, value]) => {
@@ -150,10 +154,14 @@ function parse(name: string, bytes: Uint8Array): JsonText {
 }
 
 /**
- * Parses an edited result of `toJson` back into state.
+ * Parses an edited result of `stateToJson` back into state.
  * @param before the previous state; unchanged values keep their bytes from it
  */
-export function fromJson(json: string, before: StoredState, { binary }: ValueFormat): StoredState {
+export function stateFromJson(
+  json: string,
+  before: StoredState,
+  { binary }: ValueFormat,
+): StoredState {
   if (!json.startsWith("{")) {
     throw usageError("The state has to stay a JSON object: names and their values");
   }
@@ -194,7 +202,7 @@ export interface StateChange {
   readonly force: boolean;
 }
 
-export const WHEN = "Stet changes it as soon as no call runs for the key.";
+export const WRITE_TIMING_NOTE = "Stet changes it as soon as no call runs for the key.";
 /**
  * Larger UTF-8 values are sent as a string, since each byte takes up to four characters in a JSON
  * array.
@@ -203,8 +211,8 @@ const LISTED_BYTES_MAX = 64 * 1024;
 const WAIT_MS_MAX = 60_000;
 /** The part of the request timeout that is reserved for the response to arrive. */
 const ANSWER_MS = 1_000;
-const LOOKS = 3;
-const LOOK_MS = 100;
+const POLLS_MAX = 3;
+const POLL_MS = 100;
 
 /**
  * Changes the state of a key as soon as no call is running for it.
@@ -224,7 +232,7 @@ export async function writeState(client: AdminClient, change: StateChange): Prom
     },
   });
   if (written !== undefined || (await isWritten(client, change))) return;
-  const text = `The state of ${nameOf(change)} is not written yet: a call for this key is running`;
+  const text = `The state of ${objectNameOf(change)} is not written yet: a call for this key is running`;
   throw new OperatorError("STATE_CHANGE_WAITS", text);
 }
 
@@ -239,8 +247,8 @@ function sent(value: Uint8Array): string | number[] {
  */
 async function isWritten(client: AdminClient, change: StateChange): Promise<boolean> {
   const { key, after } = change;
-  for (let look = 0; look < LOOKS; look++) {
-    if (look > 0) await sleep(LOOK_MS);
+  for (let poll = 0; poll < POLLS_MAX; poll++) {
+    if (poll > 0) await sleep(POLL_MS);
     const states = await readStates(client, change);
     if (stateVersion(states.get(key) ?? new Map()) === stateVersion(after)) return true;
   }

@@ -1,7 +1,7 @@
 /** `stet streams share`: creates a token that lets a browser read streams or append to them. */
 import type { Command } from "commander";
 import type { SharedStream } from "#core/api-types/access";
-import { adminCommand, runs } from "../../command.ts";
+import { adminCommand, withAction } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 
 interface ShareOptions {
@@ -18,7 +18,7 @@ export function shareStreamCommand(): Command {
     .option("--prefix", "for all streams whose names begin like this; it creates none")
     .option("--append", "the token may also append")
     .option("--expires <duration>", "how long it is valid, such as 7d; an hour when left out");
-  return runs<ShareOptions>(command, async (run) => {
+  return withAction<ShareOptions>(command, async (run) => {
     const { scope: given, prefix, append, expires } = run.options;
     const [text = ""] = run.parameters;
     const [, scope = given, name = text] = /^@([^/]*)\/?(.*)$/s.exec(text) ?? [];

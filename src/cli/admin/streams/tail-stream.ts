@@ -2,7 +2,7 @@
 import { type Command, Option } from "commander";
 import { plural } from "#base/plural";
 import type { ShownMessage, StreamMessagePage } from "#core/api-types/streams";
-import { adminCommand, type Run, runs } from "../../command.ts";
+import { adminCommand, type CommandRun, withAction } from "../../command.ts";
 import { isTemporary, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { pathOfStream, STREAM_ARGUMENT } from "./view-streams.ts";
@@ -31,7 +31,7 @@ export function tailStreamCommand(): Command {
     .option("--offset <offset>", "begin after this offset, or now, instead of at the start")
     .option("-n, --last <count>", "begin with the last so many appends")
     .option("--no-follow", "end after the messages that are there");
-  return runs<TailOptions>(command, async (run) => {
+  return withAction<TailOptions>(command, async (run) => {
     const { offset, last } = run.options;
     if (offset !== undefined && last !== undefined) {
       throw usageError("Give --offset or --last, and not both");
@@ -55,7 +55,11 @@ interface Stop {
   readonly happened: Promise<unknown>;
 }
 
-async function follow(run: Run<TailOptions>, first: StreamMessagePage, stop: Stop): Promise<void> {
+async function follow(
+  run: CommandRun<TailOptions>,
+  first: StreamMessagePage,
+  stop: Stop,
+): Promise<void> {
   let offset = first.next_offset;
   for (let page: StreamMessagePage | undefined = first; page !== undefined; ) {
     const { messages, is_json: isJson, is_up_to_date: isUpToDate } = page;
@@ -74,7 +78,7 @@ async function follow(run: Run<TailOptions>, first: StreamMessagePage, stop: Sto
  * Fetches the next page, and retries temporary failures while following. Returns undefined after
  * Ctrl-C.
  */
-async function nextPage(run: Run<TailOptions>, offset: string, { signal, happened }: Stop) {
+async function nextPage(run: CommandRun<TailOptions>, offset: string, { signal, happened }: Stop) {
   for (let failures = 0; !signal.aborted; failures++) {
     try {
       const wait = failures === 0 && run.options.follow ? `${WAIT_MS}ms` : undefined;
@@ -93,7 +97,7 @@ async function nextPage(run: Run<TailOptions>, offset: string, { signal, happene
 }
 
 function readPage(
-  run: Run<TailOptions>,
+  run: CommandRun<TailOptions>,
   query: Readonly<Record<string, string | number | undefined>>,
   signal?: AbortSignal,
 ): Promise<StreamMessagePage> {

@@ -3,13 +3,13 @@ import type { Command } from "commander";
 import { formatSize } from "#base/format-size";
 import { urlPath } from "#base/url-path";
 import type { ListedStream, StreamDetails, StreamList } from "#core/api-types/streams";
-import { changingCommand, type Run, runs, watchedCommand } from "../../command.ts";
+import { type CommandRun, changingCommand, watchedCommand, withAction } from "../../command.ts";
 import { formatAge, parseCount } from "../../operator/operator-values.ts";
 
 const PAGE_MAX = 500;
 export const STREAM_ARGUMENT = ["<stream>", "its name, or @scope/name"] as const;
 
-export function pathOfStream({ parameters: [stream = ""] }: Run): string {
+export function pathOfStream({ parameters: [stream = ""] }: CommandRun): string {
   return urlPath`/stet/streams/by-name/${stream}`;
 }
 
@@ -18,7 +18,7 @@ export function listCommand(): Command {
     .alias("ls")
     .argument("[prefix]", "beginning of their names; @scope/ before it names a scope")
     .option("--limit <count>", "streams at most", "100");
-  return runs<{ readonly limit: string }>(command, async (run) => {
+  return withAction<{ readonly limit: string }>(command, async (run) => {
     const most = parseCount(run.options.limit, { min: 1, name: "limit" });
     const [given = ""] = run.parameters;
     const [, scope, prefix = given] = /^@([^/]*)\/?(.*)$/s.exec(given) ?? [];
@@ -47,7 +47,7 @@ export function listCommand(): Command {
 
 export function describeCommand(): Command {
   const command = watchedCommand("describe", "show a stream, its writer and who waits for it");
-  return runs(command.alias("show").argument(...STREAM_ARGUMENT), async (run) => {
+  return withAction(command.alias("show").argument(...STREAM_ARGUMENT), async (run) => {
     const stream = await run.client.call<StreamDetails>(pathOfStream(run));
     run.report(stream, () => printStream(run, stream));
   });
@@ -55,19 +55,19 @@ export function describeCommand(): Command {
 
 export function deleteCommand(): Command {
   const command = changingCommand("delete", "delete a stream with its messages").alias("rm");
-  return runs(command.argument(...STREAM_ARGUMENT), async (run) => {
+  return withAction(command.argument(...STREAM_ARGUMENT), async (run) => {
     const stream = await run.client.call<StreamDetails>(pathOfStream(run));
-    const question = "Delete this stream? Its readers, its writer and waiting handlers get errors.";
-    if (!(await run.agreeTo({ stream }, () => printStream(run, stream), question))) return;
+    const prompt = "Delete this stream? Its readers, its writer and waiting handlers get errors.";
+    if (!(await run.agreeTo({ stream }, () => printStream(run, stream), prompt))) return;
     await run.client.call(pathOfStream(run), { method: "DELETE" });
     run.report({ stream: stream.stream }, `Deleted ${stream.stream}`);
   });
 }
 
-function printStream({ times }: Run, stream: StreamDetails): string {
+function printStream({ times }: CommandRun, stream: StreamDetails): string {
   const { writer, waiting, waiting_invocations: waiters, max_bytes: kept } = stream;
   const draft = writer?.draft_messages ?? null;
-  const facts = {
+  const fields = {
     Stream: stream.stream,
     State: stream.state,
     "Content type": stream.content_type,
@@ -85,7 +85,7 @@ function printStream({ times }: Run, stream: StreamDetails): string {
     "Closes with": stream.closes_with,
     Waiting: waiting === 0 ? null : [waiting, ...waiters].join(`\n${" ".repeat(LABEL_WIDTH)}`),
   };
-  return Object.entries(facts)
+  return Object.entries(fields)
     .filter(([, value]) => value !== null && value !== undefined)
     .map(([label, value]) => `${label}:`.padEnd(LABEL_WIDTH) + value)
     .join("\n");

@@ -13,20 +13,20 @@ import {
   renderProblems,
   viewCluster,
 } from "#core/cluster-status/index";
-import { describeOrigin, describeStatus } from "../../backup/describe-backups.ts";
-import { readPresent } from "../../backup/moments.ts";
-import { operatorCommand, runs } from "../../command.ts";
+import { describeBackupStatus, describeOrigin } from "../../backup/describe-backups.ts";
+import { readLocalTime } from "../../backup/moments.ts";
+import { operatorCommand, withAction } from "../../command.ts";
 import { byMachine, renderMachines } from "../machine-rows.ts";
 import { formatAge, formatNode, formatNodes } from "../operator-values.ts";
 import { renderPartitions } from "../partition-rows.ts";
-import { type Cell, renderTable } from "../table.ts";
+import { renderTable, type TableCell } from "../table.ts";
 
 export function statusCommand(): Command {
   const command = operatorCommand(
     "status",
     "show nodes, partitions and metadata; exit code 1 when a partition has no leader",
   ).option("--extra", "with every node of every machine, and every replica of every partition");
-  return runs<{ readonly extra?: true }>(command, async (run) => {
+  return withAction<{ readonly extra?: true }>(command, async (run) => {
     const status = await run.cluster.call("cluster.status");
     const paused = await findPause(status, (service) => run.cluster.call(service));
     const view = { ...viewCluster(status), ...paused };
@@ -42,7 +42,7 @@ export function healthCommand(): Command {
     "health",
     "show whether anything is wrong; exit code 0 only if nothing is",
   );
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const status = await run.cluster.call("cluster.status");
     const problems = findProblems(status);
     const { outages, weaknesses } = problems;
@@ -94,8 +94,8 @@ function renderPause(pause: PauseView | undefined): string[] {
 
 function renderBackups({ backups, restoredFrom }: ClusterView): string[] {
   return [
-    ...(restoredFrom ? [`Restored from ${describeOrigin(restoredFrom, readPresent())}`] : []),
-    ...(backups ? [describeStatus(backups, readPresent())] : []),
+    ...(restoredFrom ? [`Restored from ${describeOrigin(restoredFrom, readLocalTime())}`] : []),
+    ...(backups ? [describeBackupStatus(backups, readLocalTime())] : []),
   ];
 }
 
@@ -122,7 +122,7 @@ function forScripts({ outages, weaknesses }: ClusterProblems) {
 }
 
 /** The status of a healthy node. */
-const WELL = "Alive";
+const HEALTHY_STATUS = "Alive";
 
 /** Summarizes a node's liveness and the states that operators set for it in one label. */
 export function nodeStatus(node: {
@@ -134,7 +134,9 @@ export function nodeStatus(node: {
   if (!node.isAlive) return node.storageState === "gone" ? "Gone" : "Down";
   if (node.isStopping) return "Stopping";
   if (node.workerState !== "active") return capital(node.workerState);
-  return node.storageState === "read-write" ? WELL : `${WELL} (${node.storageState})`;
+  return node.storageState === "read-write"
+    ? HEALTHY_STATUS
+    : `${HEALTHY_STATUS} (${node.storageState})`;
 }
 
 /**
@@ -156,13 +158,13 @@ const REPLICA_HEADERS = ["LEADER", "FOLLOWER", "LEARNER"];
  * only the unhealthy nodes, unless `isExtra` is set.
  */
 function renderNodes(nodes: readonly StatusNodeReply[], isExtra: boolean): string[] {
-  const facts = byMachine(nodes.map(factsOf));
-  const machines = renderMachines(facts, REPLICA_HEADERS);
+  const nodeRows = byMachine(nodes.map(nodeRowOf));
+  const machines = renderMachines(nodeRows, REPLICA_HEADERS);
   const isShort = machines.length > 0 && !isExtra;
-  const shown = isShort ? facts.filter(({ status }) => status !== WELL) : facts;
+  const shown = isShort ? nodeRows.filter(({ status }) => status !== HEALTHY_STATUS) : nodeRows;
   if (shown.length === 0) return machines;
   const headers = ["NODE", "NAME", "STATUS", ...REPLICA_HEADERS, "UPTIME", "ADDRESS"];
-  const rows = shown.map(({ id, nodeName, status, counts, uptimeMs, address }): Cell[] => [
+  const rows = shown.map(({ id, nodeName, status, counts, uptimeMs, address }): TableCell[] => [
     id,
     nodeName,
     status,
@@ -173,7 +175,7 @@ function renderNodes(nodes: readonly StatusNodeReply[], isExtra: boolean): strin
   return [...machines, renderTable(headers, rows)];
 }
 
-function factsOf(node: StatusNodeReply) {
+function nodeRowOf(node: StatusNodeReply) {
   const { nodeId, generation, report } = node;
   const replicas = report?.replicas.filter(({ partitionId }) => partitionId !== METADATA_PARTITION);
   const leaders = replicas?.filter(({ role }) => role === "leader").length;

@@ -1,6 +1,12 @@
 import type { Command } from "commander";
 import type { ConfigReply, Replication } from "#cluster";
-import { commandGroup, operatorCommand, type Run, runs, withConfirmation } from "../../command.ts";
+import {
+  type CommandRun,
+  commandGroup,
+  operatorCommand,
+  withAction,
+  withConfirmation,
+} from "../../command.ts";
 import { type ExitCode, usageError } from "../operator-error.ts";
 import { formatReplication, parseCount, parseReplication } from "../operator-values.ts";
 import { renderTable } from "../table.ts";
@@ -18,7 +24,7 @@ export function configCommands(): Command {
 
 function getCommand(): Command {
   const command = operatorCommand("get", "show the settings");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const config = await run.cluster.call("config.get");
     run.report(config, () => renderConfig(config));
   });
@@ -30,10 +36,10 @@ function setCommand(): Command {
     .option("-n, --num-partitions <count>", "fixed since the cluster was created")
     .option("--force", "even if there are not enough nodes for so many replicas")
     .option("--dry-run", "only show what would change");
-  return runs<SetOptions>(command, setConfig);
+  return withAction<SetOptions>(command, setConfig);
 }
 
-async function setConfig(run: Run<SetOptions>): Promise<ExitCode> {
+async function setConfig(run: CommandRun<SetOptions>): Promise<ExitCode> {
   const { cluster, options, terminal } = run;
   const present = await cluster.call("config.get");
   checkPartitions(options.numPartitions, present);

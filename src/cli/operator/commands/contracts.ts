@@ -1,6 +1,12 @@
 import { type Command, Option } from "commander";
 import type { ContractReport } from "#core/api-types/operators";
-import { commandGroup, operatorCommand, type Run, runs, withConfirmation } from "../../command.ts";
+import {
+  type CommandRun,
+  commandGroup,
+  operatorCommand,
+  withAction,
+  withConfirmation,
+} from "../../command.ts";
 import { readInput } from "../../read-input.ts";
 import { renderTable } from "../table.ts";
 
@@ -37,7 +43,7 @@ function setCommand(name: "set" | "check", description: string): Command {
     );
   if (name === "set")
     command.option("--force", "also if clients of the present contract will fail");
-  return runs<SetOptions>(command, async (run) => {
+  return withAction<SetOptions>(command, async (run) => {
     const [service = "", file = ""] = run.parameters;
     const { protobufService, key, force } = run.options;
     const request = {
@@ -58,7 +64,7 @@ function showCommand(): Command {
     "show",
     "show the methods of a contract, and their handlers",
   ).argument("<service>", "the service that has it");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const [service] = run.parameters;
     reportContract(run, await run.cluster.call<ContractReport>("contracts.show", { service }));
   });
@@ -66,7 +72,7 @@ function showCommand(): Command {
 
 function listCommand(): Command {
   const command = operatorCommand("list", "show all contracts");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const reply = await run.cluster.call<{ readonly contracts: readonly ContractReport[] }>(
       "contracts.list",
     );
@@ -90,7 +96,7 @@ function removeCommand(): Command {
   const command = withConfirmation(
     operatorCommand("remove", "remove the contract of a service; the service itself stays"),
   ).argument("<service>", "the service that has it");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const [service = ""] = run.parameters;
     const contract = await run.cluster.call<ContractReport>("contracts.show", { service });
     const { protobufService } = contract;
@@ -100,7 +106,7 @@ function removeCommand(): Command {
   });
 }
 
-function reportContract(run: Run, contract: ContractReport): void {
+function reportContract(run: CommandRun, contract: ContractReport): void {
   const { service, protobufService, revision, methods, remarks } = contract;
   run.report(contract, () => {
     const rows = methods.map(({ name, handler, input, output, key }) => [

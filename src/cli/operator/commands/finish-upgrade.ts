@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { StatusReply } from "#cluster";
 import type { UpgradedService, UpgradePlan } from "#core/api-types/server";
-import { operatorCommand, type Run, runs, withConfirmation } from "../../command.ts";
+import { type CommandRun, operatorCommand, withAction, withConfirmation } from "../../command.ts";
 import { OperatorError } from "../operator-error.ts";
 import { formatNode } from "../operator-values.ts";
 
@@ -12,10 +12,10 @@ export function finishUpgradeCommand(): Command {
       "let the nodes write formats that the previous build cannot read: you cannot go back then",
     ),
   ).option("--dry-run", "only show the formats, and the metadata that will begin to apply");
-  return runs(command, (run) => (run.options.dryRun === true ? showPlan(run) : finish(run)));
+  return withAction(command, (run) => (run.options.dryRun === true ? showPlan(run) : finish(run)));
 }
 
-async function showPlan(run: Run): Promise<undefined> {
+async function showPlan(run: CommandRun): Promise<undefined> {
   const plan = await run.cluster.call<UpgradePlan>("cluster.upgradePlan");
   const { format, newestFormat, services } = plan;
   const isDone = format >= newestFormat;
@@ -34,7 +34,7 @@ async function showPlan(run: Run): Promise<undefined> {
   run.report({ ...plan, waitsFor, dry_run: true }, isDone ? nothingToDo(format) : lines.join("\n"));
 }
 
-async function finish(run: Run): Promise<undefined> {
+async function finish(run: CommandRun): Promise<undefined> {
   const services = await findServices(run);
   if (services !== undefined && services.length > 0) run.show(describe(services));
   await run.confirmHere(
@@ -57,7 +57,7 @@ async function finish(run: Run): Promise<undefined> {
  * Returns the services whose stored metadata will begin to apply. Returns undefined if the node
  * cannot list them (as in version 0.4.0), since the command must still work there.
  */
-async function findServices(run: Run): Promise<readonly UpgradedService[] | undefined> {
+async function findServices(run: CommandRun): Promise<readonly UpgradedService[] | undefined> {
   try {
     return (await run.cluster.call<UpgradePlan>("cluster.upgradePlan")).services;
   } catch (error) {

@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import type { Command } from "commander";
 import type { DestructionReport, EncryptReply, KeyReport } from "#core/api-types/operators";
-import { commandGroup, operatorCommand, runs, withConfirmation } from "../../command.ts";
+import { commandGroup, operatorCommand, withAction, withConfirmation } from "../../command.ts";
 import { renderTable } from "../table.ts";
 
 const RECEIPT_HELP = `
@@ -26,7 +26,7 @@ export function keysCommands(): Command {
 
 function listCommand(): Command {
   const command = operatorCommand("list", "show whether data is encrypted, and changed keys");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const reply = await run.cluster.call<KeyReport>("keys.list");
     run.report(reply, () => describe(reply));
   });
@@ -48,9 +48,11 @@ function describe({ state, reason, sinceMs = 0, masterKey, ...reply }: KeyReport
   return [
     `Data since ${since} is encrypted, under the master key ${masterKey}.`,
     ...(reason === undefined
-      ? pending.map((place) => `These backups may lack the last change of the keys: ${place}.`)
+      ? pending.map(
+          (location) => `These backups may lack the last change of the keys: ${location}.`,
+        )
       : [`A new master key waits for this: ${reason}. Keep the previous one until then.`]),
-    ...notReached.map((place) => `${place} keeps the keys and the master key of its time.`),
+    ...notReached.map((location) => `${location} keeps the keys and the master key of its time.`),
     rows.length === 0 ? "All scopes have their first key." : renderTable(["SCOPE", "KEY"], rows),
   ].join("\n");
 }
@@ -60,7 +62,7 @@ function encryptCommand(): Command {
     "encrypt",
     "encrypt state of objects that was stored before there were keys",
   );
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const total = { encrypted: 0, waiting: 0 };
     let partitionCount = 1;
     for (let partition = 0; partition < partitionCount; partition++) {
@@ -71,8 +73,8 @@ function encryptCommand(): Command {
         total.encrypted += reply.encrypted;
         total.waiting += reply.waiting;
         ({ partitionCount, after } = reply);
-        const place = `partition ${partition + 1} of ${partitionCount}`;
-        run.terminal.status(`Encrypting state: ${place}, ${total.encrypted} objects`);
+        const progress = `partition ${partition + 1} of ${partitionCount}`;
+        run.terminal.status(`Encrypting state: ${progress}, ${total.encrypted} objects`);
       } while (after !== undefined);
     }
     run.terminal.status("");
@@ -92,7 +94,7 @@ function rotateCommand(): Command {
     "rotate",
     "encrypt new data of a scope with a new key; earlier data keeps its own",
   ).argument("[scope]", "the scope; without it, calls that have none");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const [scope] = run.parameters;
     const reply = await run.cluster.call<{ readonly rotations: number }>("keys.rotate", { scope });
     const whose = scope === undefined ? "calls without a scope" : scope;
@@ -107,7 +109,7 @@ function destroyCommand(): Command {
     .argument("<scope>", "the scope, whose calls are refused from then on")
     .option("--receipt <file>", "write the signed receipt there, again if it was destroyed before")
     .addHelpText("after", RECEIPT_HELP);
-  return runs<{ readonly receipt?: string }>(command, async (run) => {
+  return withAction<{ readonly receipt?: string }>(command, async (run) => {
     const [scope = ""] = run.parameters;
     const { receipt: file } = run.options;
     await run.confirm(
@@ -132,12 +134,14 @@ function describeDestroyed(
   { scope, receipt, pendingNodes }: DestructionReport,
   file: string | undefined,
 ): string {
-  const { not_reached: places = [] } = JSON.parse(receipt) as { not_reached?: readonly string[] };
+  const { not_reached: locations = [] } = JSON.parse(receipt) as {
+    not_reached?: readonly string[];
+  };
   return [
     `The key of ${scope} is destroyed.`,
-    ...(places.length === 0
+    ...(locations.length === 0
       ? []
-      : [`When the receipt was signed, these may still have had it: ${places.join("; ")}.`]),
+      : [`When the receipt was signed, these may still have had it: ${locations.join("; ")}.`]),
     ...(pendingNodes.length === 0
       ? []
       : [

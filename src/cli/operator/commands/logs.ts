@@ -1,11 +1,11 @@
 import type { Command } from "commander";
 import type { PartitionReply } from "#cluster";
-import { commandGroup, runs } from "../../command.ts";
+import { commandGroup, withAction } from "../../command.ts";
 import { leaderOf, matchOf, modeOf, statusOf } from "../cluster-facts.ts";
 import { withNames } from "../node-names.ts";
 import { formatNode, formatNodes } from "../operator-values.ts";
 import { lagOf } from "../partition-rows.ts";
-import { type Cell, renderTable } from "../table.ts";
+import { renderTable, type TableCell } from "../table.ts";
 import { namedPartitions, partitionsCommand } from "./partitions.ts";
 
 /** `stet logs`: each partition has one replicated log. */
@@ -20,7 +20,7 @@ export function logsCommands(): Command {
 function renderLogs(partitions: readonly PartitionReply[]): string {
   return renderTable(
     ["ID", "LEADER", "TERM", "FIRST", "LAST", "COMMIT", "APPLIED", "LSN-LAG", "NODES"],
-    partitions.map((partition): Cell[] => {
+    partitions.map((partition): TableCell[] => {
       const leader = leaderOf(partition);
       const lags = partition.members.map((member) => lagOf(partition, member) ?? 0);
       return [
@@ -49,7 +49,7 @@ function renderLog(partition: PartitionReply): string {
       (isJoint ? ", changing its members" : ""),
     renderTable(
       ["NODE", "REPLICA", "MODE", "STATUS", "STATE", "FIRST", "LAST", "COMMIT", "APPLIED", "MATCH"],
-      partition.members.map((member): Cell[] => [
+      partition.members.map((member): TableCell[] => [
         formatNode(member.nodeId),
         member.replicaId,
         modeOf(partition, member),
@@ -67,7 +67,7 @@ function renderLog(partition: PartitionReply): string {
 
 function listCommand(): Command {
   const command = partitionsCommand("list", "show one line per log");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const { partitions, nodes } = await namedPartitions(run);
     run.report({ logs: partitions.map(logOf) }, () => withNames(renderLogs(partitions), nodes));
   });
@@ -75,7 +75,7 @@ function listCommand(): Command {
 
 function describeCommand(): Command {
   const command = partitionsCommand("describe", "show the replicas of logs");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const { partitions, nodes } = await namedPartitions(run);
     run.report({ partitions }, () => withNames(partitions.map(renderLog).join("\n\n"), nodes));
   });

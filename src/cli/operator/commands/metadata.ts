@@ -2,12 +2,18 @@ import type { Command } from "commander";
 import { Option } from "commander";
 import type { DocumentReply, StatusReply } from "#cluster";
 import { METADATA_PARTITION } from "#core/cluster-status/index";
-import { commandGroup, operatorCommand, type Run, runs, withConfirmation } from "../../command.ts";
+import {
+  type CommandRun,
+  commandGroup,
+  operatorCommand,
+  withAction,
+  withConfirmation,
+} from "../../command.ts";
 import { readInput } from "../../read-input.ts";
 import { withNames } from "../node-names.ts";
 import { OperatorError, usageError } from "../operator-error.ts";
 import { formatNode, formatNodes, parseCount } from "../operator-values.ts";
-import { type Cell, renderTable } from "../table.ts";
+import { renderTable, type TableCell } from "../table.ts";
 
 export function metadataCommands(): Command {
   return commandGroup(
@@ -46,7 +52,7 @@ function renderMetadataMembers({ nodes, metadata }: StatusReply): string {
       "LOG-TERM",
       "LAST",
     ],
-    nodes.map(({ nodeId, report }): Cell[] => {
+    nodes.map(({ nodeId, report }): TableCell[] => {
       const replica = report?.replicas.find(
         ({ partitionId }) => partitionId === METADATA_PARTITION,
       );
@@ -72,7 +78,7 @@ function renderMetadataMembers({ nodes, metadata }: StatusReply): string {
 
 function getCommand(): Command {
   const command = withKey(operatorCommand("get", "print a document as JSON"));
-  return runs<KeyOptions>(command, async (run) => {
+  return withAction<KeyOptions>(command, async (run) => {
     const name = keyOf(run);
     const document = await run.cluster.call("metadata.get", { name });
     if (document.version === 0) {
@@ -102,7 +108,7 @@ function putCommand(): Command {
     )
     .option("--binary", "write the bytes of the file as they are")
     .option("--dry-run", "only compare the version and check the contents");
-  return runs<PutOptions>(command, async (run) => {
+  return withAction<PutOptions>(command, async (run) => {
     const { options } = run;
     const name = keyOf(run);
     const version = parseCount(options.version, { min: 0, name: "version" });
@@ -126,7 +132,7 @@ function listCommand(): Command {
     "[prefix]",
     "only those that start like this",
   );
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const [prefix = ""] = run.parameters;
     const reply = await run.cluster.call("metadata.list", { prefix });
     run.report(reply, reply.names.join("\n"));
@@ -137,7 +143,7 @@ function statusCommand(): Command {
   const command = operatorCommand("status", "show the nodes that keep the metadata").alias(
     "list-servers",
   );
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const status = await run.cluster.call("cluster.status");
     const { metadata } = status;
     run.report({ metadata }, () => withNames(renderMetadataMembers(status), status.nodes));
@@ -155,7 +161,7 @@ function withKey(command: Command): Command {
     .addOption(new Option("-k, --key <name>", "the same, as an option"));
 }
 
-function keyOf({ parameters, options }: Run<KeyOptions>): string {
+function keyOf({ parameters, options }: CommandRun<KeyOptions>): string {
   const name = parameters[0] ?? options.key;
   if (name !== undefined && name !== "") return name;
   throw usageError('Which document? "stet metadata list" shows their names');

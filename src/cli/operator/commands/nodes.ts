@@ -1,12 +1,18 @@
 import { type Command, Option } from "commander";
 import type { ListedNodeReply } from "#cluster";
-import { commandGroup, operatorCommand, type Run, runs, withConfirmation } from "../../command.ts";
+import {
+  type CommandRun,
+  commandGroup,
+  operatorCommand,
+  withAction,
+  withConfirmation,
+} from "../../command.ts";
 import { resolveNodes } from "../cluster-facts.ts";
 import { byMachine, renderMachines } from "../machine-rows.ts";
 import { describeNodes } from "../node-names.ts";
 import { type ExitCode, usageError } from "../operator-error.ts";
 import { formatAge, formatNode, parseTimeoutMs } from "../operator-values.ts";
-import { type Cell, renderTable } from "../table.ts";
+import { renderTable, type TableCell } from "../table.ts";
 import { nodeStatus } from "./cluster.ts";
 
 const ROLE_COUNT = 5;
@@ -27,7 +33,7 @@ function listNodesCommand(): Command {
     "--extra",
     "with location, disk and states that operators set",
   );
-  return runs<{ readonly extra?: true }>(command, async (run) => {
+  return withAction<{ readonly extra?: true }>(command, async (run) => {
     const reply = await run.cluster.call("nodes.list");
     run.report(reply, () => renderNodes(reply.nodes, run.options.extra === true));
   });
@@ -46,7 +52,7 @@ function renderNodes(listed: readonly ListedNodeReply[], isExtra: boolean): stri
   const extraHeaders = ["LOCATION", "WORKER-STATE", "STORAGE-STATE", "DISK"];
   const table = renderTable(
     [...headers, ...(isExtra ? extraHeaders : []), "ROLES"],
-    nodes.map((node): Cell[] => [
+    nodes.map((node): TableCell[] => [
       formatNode(node.nodeId),
       node.generation === 0 ? undefined : node.generation,
       node.nodeName,
@@ -81,7 +87,9 @@ function nodesCommand(name: string, description: string): Command {
 }
 
 /** Resolves the nodes that the command names, without duplicates. */
-async function namedNodes(run: Run<Pick<StateOptions, "nodes">>): Promise<ListedNodeReply[]> {
+async function namedNodes(
+  run: CommandRun<Pick<StateOptions, "nodes">>,
+): Promise<ListedNodeReply[]> {
   const references = [...run.parameters, ...(run.options.nodes ?? [])];
   if (references.length === 0) throw usageError("Which nodes? Name them by id or by name");
   const { nodes } = await run.cluster.call("nodes.list");
@@ -92,7 +100,7 @@ function removeNodesCommand(): Command {
   const command = withConfirmation(
     nodesCommand("remove", "remove nodes that no longer hold anything from the cluster, for good"),
   );
-  return runs<StateOptions>(command, async (run) => {
+  return withAction<StateOptions>(command, async (run) => {
     const nodes = await namedNodes(run);
     await run.confirm(
       `${describe(nodes)} will be removed. Their ids are never used again, and a process that ` +
@@ -115,7 +123,7 @@ function workerStateCommand(): Command {
         .makeOptionMandatory(),
     )
     .option("--force", "even if fewer replicas can be kept then");
-  return runs<StateOptions>(command, (run) => {
+  return withAction<StateOptions>(command, (run) => {
     return setState(run, { workerState: run.options.workerState });
   });
 }
@@ -134,7 +142,7 @@ function storageStateCommand(): Command {
         .makeOptionMandatory(),
     )
     .option("--force", "even if fewer replicas can be kept then");
-  return runs<StateOptions>(command, async (run) => {
+  return withAction<StateOptions>(command, async (run) => {
     const { storageState } = run.options;
     if (storageState === "gone") {
       await run.confirm(
@@ -146,7 +154,7 @@ function storageStateCommand(): Command {
 }
 
 async function changeState(
-  run: Run<StateOptions>,
+  run: CommandRun<StateOptions>,
   state: { readonly workerState?: string | undefined; readonly storageState?: string | undefined },
 ): Promise<readonly ListedNodeReply[]> {
   const nodes = await namedNodes(run);
@@ -158,7 +166,7 @@ async function changeState(
 }
 
 async function setState(
-  run: Run<StateOptions>,
+  run: CommandRun<StateOptions>,
   state: Parameters<typeof changeState>[1],
 ): Promise<undefined> {
   const nodes = await changeState(run, state);
@@ -177,7 +185,7 @@ interface DrainOptions extends StateOptions {
   readonly timeout: string;
 }
 
-const LOOK_MS = 500;
+const DRAIN_POLL_MS = 500;
 
 function drainCommand(): Command {
   const command = nodesCommand(
@@ -191,15 +199,15 @@ function drainCommand(): Command {
       ),
     )
     .option("--force", "even if fewer replicas can be kept then");
-  return runs<DrainOptions>(command, drain);
+  return withAction<DrainOptions>(command, drain);
 }
 
 function undrainCommand(): Command {
   const command = nodesCommand("undrain", "let drained nodes work and hold replicas again");
-  return runs<StateOptions>(command, (run) => setState(run, { workerState: "active" }));
+  return withAction<StateOptions>(command, (run) => setState(run, { workerState: "active" }));
 }
 
-async function drain(run: Run<DrainOptions>): Promise<ExitCode> {
+async function drain(run: CommandRun<DrainOptions>): Promise<ExitCode> {
   const { options, environment, terminal } = run;
   const timeoutMs = parseTimeoutMs(options.timeout);
   const nodes = await changeState(run, { workerState: "draining" });
@@ -227,7 +235,7 @@ async function drain(run: Run<DrainOptions>): Promise<ExitCode> {
       run.report({ nodes: ids, isEmpty, left }, text);
       return 1;
     }
-    await environment.pause(LOOK_MS);
+    await environment.pause(DRAIN_POLL_MS);
   }
 }
 

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { ListedNodeReply, PartitionReply } from "#cluster";
-import { commandGroup, operatorCommand, type Run, runs } from "../../command.ts";
+import { type CommandRun, commandGroup, operatorCommand, withAction } from "../../command.ts";
 import { resolveNodes } from "../cluster-facts.ts";
 import { describeNodes, withNames } from "../node-names.ts";
 import type { ExitCode } from "../operator-error.ts";
@@ -17,8 +17,8 @@ import { namedPartitions, partitionsCommand } from "./partitions.ts";
  * Timeout for a leadership transfer. A transfer takes at most one election timeout, so after twice
  * that it has been refused.
  */
-const HAND_OVER_MS = 5_000;
-const LOOK_MS = 50;
+const TRANSFER_TIMEOUT_MS = 5_000;
+const LEADER_POLL_MS = 50;
 
 /** Commands that only change a partition's stored leadership settings. */
 const CHANGES = [
@@ -62,7 +62,7 @@ function renderLeadership(partitions: readonly PartitionReply[]): string {
 
 function showCommand(): Command {
   const command = partitionsCommand("show", "show the leader of each partition");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const { partitions, nodes } = await namedPartitions(run);
     run.report({ partitions: partitions.map(leadershipOf) }, () =>
       withNames(renderLeadership(partitions), nodes),
@@ -77,7 +77,7 @@ function pinCommand(): Command {
   )
     .argument("<id>", "the partition")
     .requiredOption("--node <node>", "id or name of the node");
-  return runs<{ readonly node: string }>(command, async (run) => {
+  return withAction<{ readonly node: string }>(command, async (run) => {
     const { partitionId, nodeId, nodes } = await partitionAndNode(run);
     await run.cluster.call("partitions.pin", { partitionId, nodeId });
     const isLed = await waitForLeader(run, partitionId, nodeId);
@@ -93,7 +93,7 @@ function transferCommand(): Command {
   const command = operatorCommand("transfer", "hand a partition over to another node, once")
     .argument("<id>", "the partition")
     .requiredOption("--node <node>", "id or name of the node");
-  return runs<{ readonly node: string }>(command, async (run): Promise<ExitCode> => {
+  return withAction<{ readonly node: string }>(command, async (run): Promise<ExitCode> => {
     const { partitionId, nodeId, nodes } = await partitionAndNode(run);
     const reply = await run.cluster.call("partitions.transfer", {
       partitionId,
@@ -117,7 +117,7 @@ function changeCommand([name, description, change, done]: (typeof CHANGES)[numbe
     "<ids...>",
     "partitions, such as 0,4 or 0-7",
   );
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const partitionIds = parsePartitionIds(run.parameters);
     for (const partitionId of partitionIds) {
       await run.cluster.call("partitions.pin", { partitionId, ...change });
@@ -128,14 +128,14 @@ function changeCommand([name, description, change, done]: (typeof CHANGES)[numbe
 
 function balanceCommand(): Command {
   const command = operatorCommand("balance", "spread leaders evenly over the nodes, now");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const reply = await run.cluster.call("partitions.balance");
     const node = formatNode(reply.controllerNode);
     run.report(reply, `Node ${node} moves leaders now, a few per round`);
   });
 }
 
-async function partitionAndNode(run: Run<{ readonly node: string }>): Promise<{
+async function partitionAndNode(run: CommandRun<{ readonly node: string }>): Promise<{
   readonly partitionId: number;
   readonly nodeId: number;
   readonly nodes: readonly ListedNodeReply[];
@@ -147,17 +147,17 @@ async function partitionAndNode(run: Run<{ readonly node: string }>): Promise<{
 }
 
 async function waitForLeader(
-  { cluster, environment }: Run,
+  { cluster, environment }: CommandRun,
   partitionId: number,
   nodeId: number,
 ): Promise<boolean> {
-  const endMs = environment.monotonicMs() + HAND_OVER_MS;
+  const endMs = environment.monotonicMs() + TRANSFER_TIMEOUT_MS;
   for (;;) {
     const { partitions } = await cluster.call("partitions.list");
     const partition = partitions.find((each) => each.partitionId === partitionId);
     if (partition?.leaderNode === nodeId) return true;
     if (environment.monotonicMs() >= endMs) return false;
-    await environment.pause(LOOK_MS);
+    await environment.pause(LEADER_POLL_MS);
   }
 }
 

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { PartitionReply } from "#cluster";
-import { commandGroup, operatorCommand, runs, withConfirmation } from "../../command.ts";
+import { commandGroup, operatorCommand, withAction, withConfirmation } from "../../command.ts";
 import { resolveNodes } from "../cluster-facts.ts";
 import { describeNodes, withNames } from "../node-names.ts";
 import { formatNodes, parsePartitionId, parsePartitionIds } from "../operator-values.ts";
@@ -33,7 +33,7 @@ function renderPlacement(partitions: readonly PartitionReply[]): string {
 
 function showCommand(): Command {
   const command = partitionsCommand("show", "show the nodes of each partition");
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const { partitions, nodes } = await namedPartitions(run);
     run.report({ partitions: partitions.map(placementOf) }, () =>
       withNames(renderPlacement(partitions), nodes),
@@ -50,7 +50,7 @@ function setCommand(): Command {
   )
     .argument("<id>", "the partition")
     .requiredOption("--nodes <nodes...>", "ids or names of the nodes that should hold it");
-  return runs<{ readonly nodes: readonly string[] }>(command, async (run) => {
+  return withAction<{ readonly nodes: readonly string[] }>(command, async (run) => {
     const partitionId = parsePartitionId(run.parameters[0] ?? "");
     const { nodes: all } = await run.cluster.call("nodes.list");
     const nodes = resolveNodes(all, run.options.nodes).map(({ nodeId }) => nodeId);
@@ -81,7 +81,7 @@ function freezeCommand({
     "<ids...>",
     "partitions, such as 0,4 or 0-7",
   );
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const partitionIds = parsePartitionIds(run.parameters);
     for (const partitionId of partitionIds) {
       await run.cluster.call("partitions.placement", { partitionId, isFrozen });

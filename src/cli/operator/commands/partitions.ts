@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 import type { PartitionsReply } from "#cluster";
 import type { VerifiedPartition, VerifyPartitionsReply } from "#core/api-types/operators";
-import { operatorCommand, type Run, runs, withRequestTimeout } from "../../command.ts";
+import { type CommandRun, operatorCommand, withAction, withRequestTimeout } from "../../command.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { choosePartitions } from "../cluster-facts.ts";
 import { withNames } from "../node-names.ts";
@@ -18,7 +18,7 @@ export function partitionsCommand(name: string, description: string): Command {
 }
 
 /** Fetches the partitions that the command names (all by default), and the names of the nodes. */
-export async function namedPartitions(run: Run): Promise<PartitionsReply> {
+export async function namedPartitions(run: CommandRun): Promise<PartitionsReply> {
   const ids = parsePartitionIds(run.parameters);
   const reply = await run.cluster.call("partitions.list");
   return { ...reply, partitions: choosePartitions(reply.partitions, ids) };
@@ -30,7 +30,7 @@ export function listPartitionsCommand(): Command {
       .choices(PARTITION_ORDERS)
       .default("partition"),
   );
-  return runs<{ readonly sort: PartitionOrder }>(command, async (run) => {
+  return withAction<{ readonly sort: PartitionOrder }>(command, async (run) => {
     const { partitions, nodes } = await namedPartitions(run);
     run.report({ partitions, nodes }, () =>
       withNames(renderPartitions(partitions, run.options.sort), nodes),
@@ -49,7 +49,7 @@ export function verifyPartitionsCommand(): Command {
     ),
     VERIFY_TIMEOUT,
   );
-  return runs(command, async (run) => {
+  return withAction(command, async (run) => {
     const partitions = await verifyPartitions(run.cluster, parsePartitionIds(run.parameters));
     run.report({ partitions }, () => renderVerified(partitions));
     return partitions.every(({ kind }) => kind === "equal") ? 0 : 1;

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import type { ProvisionReply, Replication } from "#cluster";
 import {
+  type CommandRun,
   operatorCommand,
-  type Run,
-  runs,
+  withAction,
   withConfirmation,
   withRequestTimeout,
 } from "../../command.ts";
@@ -30,10 +30,10 @@ export function provisionCommand(): Command {
     .option("-n, --num-partitions <count>", "partitions, fixed for this cluster")
     .option("-r, --replication <replicas>", 'durable replicas: 2, or "{zone: 2, node: 3}"')
     .option("--dry-run", "only show what would be created");
-  return runs<ProvisionOptions>(command, provision);
+  return withAction<ProvisionOptions>(command, provision);
 }
 
-async function provision(run: Run<ProvisionOptions>): Promise<ExitCode> {
+async function provision(run: CommandRun<ProvisionOptions>): Promise<ExitCode> {
   const { cluster, options } = run;
   const request = requestOf(options);
   const address = await cluster.findWaiting();
@@ -64,7 +64,7 @@ async function provision(run: Run<ProvisionOptions>): Promise<ExitCode> {
  * from the existing ones.
  */
 async function reportExisting(
-  run: Run<ProvisionOptions>,
+  run: CommandRun<ProvisionOptions>,
   request: ReturnType<typeof requestOf>,
 ): Promise<ExitCode> {
   const config = await run.cluster.call("config.get");

@@ -5,8 +5,8 @@ import type { RestoreReply } from "#core/api-types/operators";
 import type { ClusterResumeReply } from "#core/api-types/server";
 import { describePause } from "#core/cluster-status/index";
 import { describeOrigin } from "../../backup/describe-backups.ts";
-import { readPresent } from "../../backup/moments.ts";
-import { operatorCommand, type Run, runs, withConfirmation } from "../../command.ts";
+import { readLocalTime } from "../../backup/moments.ts";
+import { type CommandRun, operatorCommand, withAction, withConfirmation } from "../../command.ts";
 import type { OperatorError } from "../operator-error.ts";
 
 /** Maximum number of invocation ids in the output. `stet invocations list` shows all of them. */
@@ -41,7 +41,7 @@ export function releaseCommand(): Command {
     .argument("[services...]", "resume only these services")
     .option("--dry-run", "only show which services are held, and what the restore has lost")
     .addHelpText("after", EXPLANATION);
-  return runs<{ readonly dryRun?: true }>(command, async (run) => {
+  return withAction<{ readonly dryRun?: true }>(command, async (run) => {
     const reply = run.options.dryRun === true ? await findHeld(run) : await release(run);
     const restored = await findLost(run);
     run.report({ ...reply, ...restored }, () =>
@@ -54,7 +54,7 @@ export function releaseCommand(): Command {
   });
 }
 
-async function release(run: Run): Promise<ClusterResumeReply> {
+async function release(run: CommandRun): Promise<ClusterResumeReply> {
   const { parameters: services, cluster } = run;
   const who = services.length === 0 ? "the restored cluster" : services.join(", ");
   await run.confirmHere(
@@ -69,7 +69,7 @@ async function release(run: Run): Promise<ClusterResumeReply> {
  * Fetches which services are still paused. Returns an empty reply if the server's version cannot
  * report that.
  */
-function findHeld({ cluster }: Run): Promise<ClusterResumeReply> {
+function findHeld({ cluster }: CommandRun): Promise<ClusterResumeReply> {
   return cluster.call<ClusterResumeReply>("cluster.held").catch((error: OperatorError) => {
     if (error.code !== "NOT_SUPPORTED") throw error;
     return {};
@@ -80,7 +80,7 @@ function findHeld({ cluster }: Run): Promise<ClusterResumeReply> {
  * Waits until the search for lost calls has finished. If the search fails, this only warns and
  * returns undefined, so that the command still succeeds.
  */
-async function findLost(run: Run): Promise<RestoreReply | undefined> {
+async function findLost(run: CommandRun): Promise<RestoreReply | undefined> {
   const { cluster, terminal, environment } = run;
   try {
     for (;;) {
@@ -106,7 +106,7 @@ function outcomeOf({ wasPaused, pause }: ClusterResumeReply): string {
 function linesOf(restored: RestoreReply | undefined): readonly string[] {
   if (restored === undefined) return [];
   const { backup, snapshots, lostWaits } = restored;
-  const lines = backup ? [`It was restored from ${describeOrigin(backup, readPresent())}.`] : [];
+  const lines = backup ? [`It was restored from ${describeOrigin(backup, readLocalTime())}.`] : [];
   if (snapshots !== undefined) {
     const { oldest, newest, passedOver } = snapshots;
     const apartMs = Date.parse(newest.createdAt) - Date.parse(oldest.createdAt);

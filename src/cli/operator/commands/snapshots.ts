@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 import type { SnapshotList } from "#core/api-types/operators";
 import {
+  type CommandRun,
   commandGroup,
   operatorCommand,
-  type Run,
-  runs,
+  withAction,
   withRequestTimeout,
 } from "../../command.ts";
 import { OperatorError } from "../operator-error.ts";
@@ -34,7 +34,7 @@ function createCommand(): Command {
     .alias("create-snapshot")
     .option("--min-lsn <index>", "wait until this index is part of it")
     .option("--trim-log", "cut the log behind it");
-  return runs<{ readonly minLsn?: string; readonly trimLog?: true }>(command, async (run) => {
+  return withAction<{ readonly minLsn?: string; readonly trimLog?: true }>(command, async (run) => {
     const { minLsn, trimLog } = run.options;
     const minIndex = minLsn && parseCount(minLsn, { min: 0, name: "index" });
     await callStore(run, "snapshots.create", { minIndex, trimLog });
@@ -46,7 +46,7 @@ function listCommand(): Command {
     "list",
     "show the snapshots that can be restored, the newest first",
   );
-  return runs(command, (run) => callStore(run, "snapshots.list"));
+  return withAction(command, (run) => callStore(run, "snapshots.list"));
 }
 
 /**
@@ -55,7 +55,7 @@ function listCommand(): Command {
  */
 function restoreCommand(): Command {
   const command = operatorCommand("restore", "show how to restore a cluster from snapshots");
-  return runs(command, async () => {
+  return withAction(command, async () => {
     throw new OperatorError(
       "NOT_SUPPORTED",
       "Snapshots are restored into a new cluster, not into one that runs",
@@ -75,7 +75,7 @@ function restoreCommand(): Command {
  * Calls a snapshot service and prints the result. Nodes without an object store do not have these
  * services.
  */
-async function callStore(run: Run, service: string, request = {}): Promise<undefined> {
+async function callStore(run: CommandRun, service: string, request = {}): Promise<undefined> {
   const ids = parsePartitionIds(run.parameters);
   const partitionIds = ids.length === 0 ? undefined : ids;
   try {

@@ -1,11 +1,11 @@
 import type { Command } from "commander";
 import type { NodeReply, PartitionReply, RecoverReply } from "#cluster";
-import { operatorCommand, type Run, runs, withConfirmation } from "../../command.ts";
+import { type CommandRun, operatorCommand, withAction, withConfirmation } from "../../command.ts";
 import { choosePartitions, resolveNodes } from "../cluster-facts.ts";
 import { describeNodes } from "../node-names.ts";
 import { type ExitCode, OperatorError, usageError } from "../operator-error.ts";
 import { formatNodes, parsePartitionId } from "../operator-values.ts";
-import { planRecoveries, type Recovery, renderRecoveries } from "../plan-recoveries.ts";
+import { type PartitionRecovery, planRecoveries, renderRecoveries } from "../plan-recoveries.ts";
 
 interface RecoverOptions {
   readonly survivors?: readonly string[];
@@ -53,10 +53,10 @@ export function unsafeRecoverCommand(): Command {
     .option("--accept-data-loss", "accept that calls which were acknowledged may be gone")
     .setOptionValue("nodePort", "first")
     .addHelpText("after", PROCEDURE);
-  return runs<RecoverOptions>(command, recover);
+  return withAction<RecoverOptions>(command, recover);
 }
 
-async function recover(run: Run<RecoverOptions>): Promise<ExitCode> {
+async function recover(run: CommandRun<RecoverOptions>): Promise<ExitCode> {
   const { options, cluster, terminal, parameters } = run;
   const id = parameters[0] === undefined ? undefined : parsePartitionId(parameters[0]);
   checkUsage(options, id);
@@ -85,8 +85,8 @@ async function recover(run: Run<RecoverOptions>): Promise<ExitCode> {
 
 /** Recovers the partitions one by one, and reports those that succeeded even if another fails. */
 async function carryOut(
-  run: Run<RecoverOptions>,
-  plan: readonly Recovery[],
+  run: CommandRun<RecoverOptions>,
+  plan: readonly PartitionRecovery[],
   { nodes, isPartial }: { readonly nodes: readonly NodeReply[]; readonly isPartial: boolean },
 ): Promise<ExitCode> {
   const recovered: RecoverReply[] = [];

@@ -13,7 +13,7 @@ async function connect(answers: Answers, options: Partial<AdminClientOptions> = 
     token: undefined,
     connectTimeoutMs: 5_000,
     timeoutMs: 600,
-    trustsAnyone: false,
+    skipsTlsVerify: false,
     variables: {},
     ...options,
   });
@@ -34,7 +34,7 @@ test("a query waits while the node builds its index, and says how far it is", as
         return { indexing: part === undefined ? null : { part, invocations: 7 } };
       },
     },
-    { isPatient: true, onWaiting: (text) => said.push(text) },
+    { extendsQueryTimeout: true, onWaiting: (text) => said.push(text) },
   );
 
   expect(await client.rows("SELECT 1")).toEqual([{ a: 1 }]);
@@ -44,7 +44,7 @@ test("a query waits while the node builds its index, and says how far it is", as
 
 test("a node that takes a connection and does not answer is busy, not absent", async () => {
   const answers = { "SELECT 1": never, "GET /stet/invocations": never };
-  const client = await connect(answers, { isPatient: true });
+  const client = await connect(answers, { extendsQueryTimeout: true });
 
   await expect(client.rows("SELECT 1")).rejects.toMatchObject({
     code: "CALL_TIMED_OUT",

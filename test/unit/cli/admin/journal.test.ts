@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { describeStep, type JournalRow } from "#cli/admin/invocations/journal";
-import { Times } from "#cli/admin/times";
+import { TimeFormatter } from "#cli/admin/times";
 
 const RECORDED = JSON.parse(
   readFileSync(new URL("../../api/introspection/recorded-journal.json", import.meta.url), "utf8"),
@@ -21,5 +21,7 @@ test.each([
 ])("a step says what it is about: %s", (type, said) => {
   const row = RECORDED.find(({ entry_type }) => entry_type === type) as JournalRow;
 
-  expect(describeStep(row, new Times("human", Date.parse("2026-11-22T18:33:41.576Z")))).toBe(said);
+  expect(
+    describeStep(row, new TimeFormatter("human", Date.parse("2026-11-22T18:33:41.576Z"))),
+  ).toBe(said);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { findRegistered } from "#cli/admin/replay-calls";
+import { findDeploymentAt } from "#cli/admin/replay-calls";
 
 test.each(["http://shop:9080/v2?code=secret", "http://shop:9080/v2?***"])(
   "a replay finds the deployment that it replaces when the node shows it as %s",
@@ -10,6 +10,6 @@ test.each(["http://shop:9080/v2?code=secret", "http://shop:9080/v2?***"])(
     ];
     const client = { call: async () => ({ deployments }) } as never;
 
-    expect(await findRegistered(client, "http://shop:9080/v2?code=secret")).toBe("dp_1");
+    expect(await findDeploymentAt(client, "http://shop:9080/v2?code=secret")).toBe("dp_1");
   },
 );

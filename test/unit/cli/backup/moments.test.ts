@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { formatMoment, parseMoment } from "#cli/backup/moments";
+import { formatPointInTime, parsePointInTime } from "#cli/backup/moments";
 
 /** Half past midnight in Berlin, where it is a day later than in UTC. */
 const present = { nowMs: Date.parse("2026-11-10T23:30:00Z"), zone: "Europe/Berlin" };
@@ -21,7 +21,7 @@ test.each([
   ["2026-07-01 14:05:00,5 +05", "2026-07-01T09:05:00.500Z"],
   ["2026-10-25 02:30 +01:00", "2026-10-25T01:30:00.000Z"],
 ])('"%s" is %s', (typed, expected) => {
-  expect(new Date(parseMoment(typed, present)).toISOString()).toBe(expected);
+  expect(new Date(parsePointInTime(typed, present)).toISOString()).toBe(expected);
 });
 
 test.each([
@@ -39,7 +39,7 @@ test.each([
     ])
     .map((typed) => [typed, "is no moment"]),
 ])('"%s" is refused', (typed, reason) => {
-  expect(() => parseMoment(typed, present)).toThrow(reason);
+  expect(() => parsePointInTime(typed, present)).toThrow(reason);
 });
 
 test.each([
@@ -49,5 +49,5 @@ test.each([
 ])("a moment in %s is printed with its offset, and read again", (zone, text) => {
   const atMs = Date.parse("2026-07-01T12:05:00.250Z");
 
-  expect([formatMoment(atMs, zone), parseMoment(text, present)]).toEqual([text, atMs]);
+  expect([formatPointInTime(atMs, zone), parsePointInTime(text, present)]).toEqual([text, atMs]);
 });

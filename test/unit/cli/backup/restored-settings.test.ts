@@ -1,6 +1,6 @@
 // What a restored node takes from a copy of production's configuration.
 import { expect, test } from "vitest";
-import { type Purpose, settingsOf } from "#cli/backup/restored-settings";
+import { type RestorePurpose, restoredNodeSettings } from "#cli/backup/restored-settings";
 import { loadConfiguration } from "#platform/config/index";
 
 const PRODUCTION = `
@@ -22,9 +22,9 @@ worker.snapshots = { destination = "s3://snapshots/live", restore-partitions = 3
 
 const origin = { location: "s3://backups/live/1", name: "one", time: "2026-01-31T13:05:00.250Z" };
 
-function configure(purpose: Purpose, wishes = {}) {
+function configure(purpose: RestorePurpose, wishes = {}) {
   return loadConfiguration({
-    ...settingsOf({ purpose, origin, isPaused: true, wishes }),
+    ...restoredNodeSettings({ purpose, origin, isPaused: true, overrides: wishes }),
     configFile: "stet.toml",
     readFile: () => PRODUCTION,
     environment: { RESTATE_INGRESS__BIND_IP: "0.0.0.0", STET_JOIN_TOKEN: "secret" },

@@ -2,7 +2,7 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { chooseNode } from "#cli/dev/service-node";
+import { chooseNodeJs } from "#cli/dev/service-node";
 
 const OWN = "/opt/stet/bin/node";
 
@@ -25,7 +25,7 @@ test.each([
 ])("with Node %s here, a service runs with that of Stet: %s", (version, isOwn) => {
   const PATH = pathWith(version);
 
-  const { environment, notice } = chooseNode("npm", { PATH }, OWN);
+  const { environment, notice } = chooseNodeJs("npm", { PATH }, OWN);
 
   expect(environment["PATH"]).toBe(isOwn ? `/opt/stet/bin:${PATH}` : PATH);
   expect(notice !== undefined).toBe(isOwn);
@@ -34,5 +34,8 @@ test.each([
 test("other programs keep their environment", () => {
   const PATH = pathWith(undefined);
 
-  expect(chooseNode("python", { PATH }, OWN)).toEqual({ environment: { PATH }, notice: undefined });
+  expect(chooseNodeJs("python", { PATH }, OWN)).toEqual({
+    environment: { PATH },
+    notice: undefined,
+  });
 });

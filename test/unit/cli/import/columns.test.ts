@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { futureIn } from "#cli/import/hold";
+import { parseFuture } from "#cli/import/hold";
 import { findDamage, type ImportFile } from "#cli/import/import-file";
 import { entryOf } from "#cli/import/journals";
 import { promiseOf, stateOf } from "#cli/import/read-retained";
@@ -77,10 +77,12 @@ test.each<Case>([
 
 test("a future is kept only if every part of it is understood", () => {
   const withLeaf = (Single: object) =>
-    futureIn(JSON.stringify({ FirstCompleted: [{ Single: { SignalIndex: 1 } }, { Single }] }));
+    parseFuture(JSON.stringify({ FirstCompleted: [{ Single: { SignalIndex: 1 } }, { Single }] }));
 
   expect(withLeaf({ CompletionId: 2 })).toMatchObject({ completions: [2], signals: [1] });
-  expect([withLeaf({ Other: 2 }), futureIn("{}"), futureIn("{")]).toEqual(Array(3).fill(undefined));
+  expect([withLeaf({ Other: 2 }), parseFuture("{}"), parseFuture("{")]).toEqual(
+    Array(3).fill(undefined),
+  );
 });
 
 test.each([

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { signalNameOf } from "#cli/import/hold";
 import { readWaits } from "#cli/import/read-unfinished";
-import type { Move } from "#cli/import/stop-source";
+import type { ImportContext } from "#cli/import/stop-source";
 import { entryTypeName, type JournalEntry, NOTIFICATION_TYPES } from "#core/model/index";
 import type { ImportedRow } from "#core/state-machine/imported-rows";
 import { entryOf, INPUT, imported, importRows, SUSPENDED } from "#fixtures/imported-rows";
@@ -13,7 +13,7 @@ type Take = (page: object[]) => unknown;
 const id = local("sleeper");
 
 /** A Restate that holds one invocation. */
-function holding(journal: readonly JournalEntry[]): Move {
+function holding(journal: readonly JournalEntry[]): ImportContext {
   const SignalName = signalNameOf({ seed: { high: 1, low: 2 }, awaiting: SUSPENDED.awaiting });
   const entries = journal.map(({ type, body }, index) => {
     const [raw, appended_at] = [Buffer.from(body).toString("hex"), "2026-01-01T00:00:00Z"];
@@ -25,7 +25,7 @@ function holding(journal: readonly JournalEntry[]): Move {
     eachPage: (_query: string, take: Take) => take([{ entry_id: id, id: "queue" }]),
     stream: (_query: string, take: Take) => take(entries),
   };
-  return { source } as unknown as Move;
+  return { source } as unknown as ImportContext;
 }
 
 test.each([

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { ImportRun } from "#cli/import/import-command";
-import { attemptOf, Drain } from "#cli/import/running-attempts";
-import type { Source } from "#cli/import/source";
+import { AttemptDrainer, attemptOf } from "#cli/import/running-attempts";
+import type { RestateClient } from "#cli/import/source";
 import { COMMAND_TYPES, entryTypeName, NOTIFICATION_TYPES } from "#core/model/index";
 import { entryOf, INPUT } from "#fixtures/imported-rows";
 import { command, local } from "#fixtures/partition-commands";
@@ -48,7 +48,7 @@ async function drain(sleepMs: number, sizes: number[]) {
     operate: (_verb: string, ids: string[]) => paused.push(...ids),
   };
   const run = { environment: { monotonicMs: () => 0 }, terminal: { status() {} }, note() {} };
-  const drain = new Drain(run as unknown as ImportRun, source as unknown as Source);
+  const drain = new AttemptDrainer(run as unknown as ImportRun, source as unknown as RestateClient);
   await drain.round(false);
   await drain.round(false);
   return { paused, interrupted: drain.interrupted };

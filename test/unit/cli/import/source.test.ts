@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { ImportRun } from "#cli/import/import-command";
 import { fetchResult } from "#cli/import/read-retained";
-import { Source } from "#cli/import/source";
+import { RestateClient } from "#cli/import/source";
 import { local } from "#fixtures/partition-commands";
 import { startAdmin } from "../admin/fake-admin.ts";
 
@@ -15,7 +15,7 @@ async function start(given: object = {}) {
 test("the page of another server does not pass for a result", async () => {
   const { server, run } = await start();
 
-  const result = fetchResult(new Source(run, server.url), local("done"));
+  const result = fetchResult(new RestateClient(run, server.url), local("done"));
 
   await expect(result).rejects.toThrow("without the header x-restate-id");
 });
@@ -23,8 +23,8 @@ test("the page of another server does not pass for a result", async () => {
 test("credentials go only to the addresses that the user has named, and are not shown", async () => {
   const { server, run } = await start({ fromToken: "secret\r\n" });
 
-  for (const path of ["", "/advertised"]) await new Source(run, server.url + path).call("/");
+  for (const path of ["", "/advertised"]) await new RestateClient(run, server.url + path).call("/");
 
   expect(server.asked.map((each) => each.authorization)).toEqual(["Bearer secret", undefined]);
-  expect(new Source(run, server.url.replace("//", "//me:secret@")).url).toBe(server.url);
+  expect(new RestateClient(run, server.url.replace("//", "//me:secret@")).url).toBe(server.url);
 });
