@@ -1,12 +1,12 @@
 import { useEffect } from "preact/hooks";
 import { needsToken } from "./api/client.ts";
-import { Bar, type Page } from "./frame/bar.tsx";
-import { silentSince } from "./frame/connection.ts";
+import { type Page, TopBar } from "./frame/bar.tsx";
+import { unreachableSince } from "./frame/connection.ts";
 import { Finder, finderIsOpen } from "./frame/finder.tsx";
-import { KeyList, keysAreShown } from "./frame/key-list.tsx";
-import { useKeys } from "./frame/keys.ts";
+import { ShortcutList, shortcutsAreShown } from "./frame/key-list.tsx";
+import { useShortcuts } from "./frame/keys.ts";
 import { onDemand } from "./frame/on-demand.tsx";
-import { go, place, to } from "./frame/place.ts";
+import { currentView, linkTo, navigate } from "./frame/place.ts";
 import { SignIn } from "./frame/sign-in.tsx";
 import { ClusterPage } from "./pages/cluster/cluster-page.tsx";
 import { InvocationsPage } from "./pages/invocations/invocations-page.tsx";
@@ -41,29 +41,29 @@ const PAGE_KEYS = "1234567890";
 
 /** The frame around every page. */
 export function Console() {
-  const name = place.value.path[0] ?? "";
+  const name = currentView.value.path[0] ?? "";
   const page = PAGES.find((each) => each.name === name);
   useEffect(() => {
     document.title = page === undefined ? "stet" : `${page.title} · stet`;
   }, [page]);
-  useKeys([
+  useShortcuts([
     { key: "/", does: "find a run, a service, a page, an action", run: openFinder },
     { key: "?", does: "show these keys", run: showKeys },
     ...PAGES.slice(0, PAGE_KEYS.length).map(({ name: page, title }, index) => ({
       key: PAGE_KEYS.charAt(index),
       does: `go to ${title}`,
-      run: () => go(to(page === "" ? [] : [page])),
+      run: () => navigate(linkTo(page === "" ? [] : [page])),
     })),
   ]);
   return (
     <>
-      <Bar pages={PAGES} />
-      <Silence />
+      <TopBar pages={PAGES} />
+      <DisconnectedBanner />
       <main>
-        {needsToken.value ? <SignIn /> : page === undefined ? <Nowhere /> : <page.view />}
+        {needsToken.value ? <SignIn /> : page === undefined ? <NotFoundPage /> : <page.view />}
       </main>
       <Finder pages={PAGES} />
-      <KeyList />
+      <ShortcutList />
     </>
   );
 }
@@ -72,8 +72,8 @@ export function Console() {
  * A banner above the page, which warns that the node is not responding and that the contents may be
  * stale.
  */
-function Silence() {
-  const since = silentSince.value;
+function DisconnectedBanner() {
+  const since = unreachableSince.value;
   if (since === undefined) return null;
   return (
     <p class="sentence silence" role="alert">
@@ -88,13 +88,13 @@ function openFinder(): void {
 }
 
 function showKeys(): void {
-  keysAreShown.value = true;
+  shortcutsAreShown.value = true;
 }
 
-function Nowhere() {
+function NotFoundPage() {
   return (
     <p class="sentence">
-      There is no such page. <a href={to([])}>Go to the start</a>, or press <kbd>/</kbd> to find
+      There is no such page. <a href={linkTo([])}>Go to the start</a>, or press <kbd>/</kbd> to find
       something.
     </p>
   );

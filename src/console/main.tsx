@@ -3,12 +3,12 @@ import { render } from "preact";
 import { Console } from "./console.tsx";
 import { watchConnection } from "./frame/connection.ts";
 import { listenForKeys } from "./frame/keys.ts";
-import { meetNeighbours } from "./frame/neighbours.ts";
+import { watchOtherTabs } from "./frame/neighbours.ts";
 import { followLinks } from "./frame/place.ts";
 
 followLinks();
 listenForKeys();
 watchConnection();
-meetNeighbours();
+watchOtherTabs();
 const root = document.getElementById("console");
 if (root !== null) render(<Console />, root);

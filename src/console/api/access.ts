@@ -4,7 +4,7 @@
  */
 
 import type { Provider, ProviderList, SignInStart } from "#core/api-types/access";
-import { API, place, to } from "../frame/place.ts";
+import { API, currentView, linkTo } from "../frame/place.ts";
 import { request } from "./client.ts";
 
 export async function listProviders(): Promise<readonly Provider[]> {
@@ -20,8 +20,8 @@ export async function signInWithToken(token: string): Promise<void> {
 
 /** Redirects to the identity provider, which redirects back to this page. */
 export async function signInAt(provider: string): Promise<void> {
-  const { path, query } = place.peek();
-  const page = to(path, Object.fromEntries(query)).slice(to([]).length);
+  const { path, query } = currentView.peek();
+  const page = linkTo(path, Object.fromEntries(query)).slice(linkTo([]).length);
   const json = { provider, address: API.href, page };
   const begun = await request<SignInStart>(["stet", "access", "sign-in"], {
     method: "POST",
@@ -41,7 +41,7 @@ export function signedInName(): string | undefined {
 }
 
 /** Returns the error of the last failed sign-in, and clears it so that it is shown only once. */
-export function takeProblem(): Error | undefined {
+export function takeSignInError(): Error | undefined {
   const text = readCookie("stet-problem");
   // biome-ignore lint/suspicious/noDocumentCookie: its replacement exists over HTTPS only.
   document.cookie = "stet-problem=; Path=/; Max-Age=0";

@@ -1,7 +1,7 @@
 import type { Step } from "../model/step.ts";
 import { getJournal } from "./run.ts";
 
-const AT_ONCE = 4;
+const CONCURRENT_READS = 4;
 
 export interface CalledRuns {
   /** The steps of each called run, by the run's id. */
@@ -39,7 +39,7 @@ export async function readCalledRuns(
   add(steps);
   let [readCount, lostCount] = [0, 0];
   while (near.length + far.length > 0 && readCount < runsMax) {
-    const calls = (near.length > 0 ? near : far).splice(0, AT_ONCE);
+    const calls = (near.length > 0 ? near : far).splice(0, CONCURRENT_READS);
     readCount += calls.length;
     const read = calls.map(async ({ calledId: id = "" }) => {
       const before = known?.called.get(id);

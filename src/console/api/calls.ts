@@ -21,9 +21,9 @@ export function completeWait(id: string, body: CompleteBody): Promise<unknown> {
   return request(["stet", "invocations", id, "complete"], { method: "POST", json: body });
 }
 
-export type Change = "cancel" | "kill" | "pause" | "resume" | "purge";
+export type InvocationAction = "cancel" | "kill" | "pause" | "resume" | "purge";
 
-export function changeInvocation(id: string, change: Change): Promise<unknown> {
+export function changeInvocation(id: string, change: InvocationAction): Promise<unknown> {
   return request(["invocations", id, change], { method: "PATCH" });
 }
 
@@ -32,7 +32,10 @@ export function changeInvocation(id: string, change: Change): Promise<unknown> {
  *
  * @param deployment the deployment's id, or `latest`
  */
-export async function moveTo(deployment: string, { id, state }: InvocationView): Promise<unknown> {
+export async function moveToDeployment(
+  deployment: string,
+  { id, state }: InvocationView,
+): Promise<unknown> {
   const move = () =>
     request(["invocations", id, "resume"], { method: "PATCH", query: { deployment } });
   if (state === "paused") return move();

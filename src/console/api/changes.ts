@@ -1,5 +1,5 @@
 /** Subscribes to the server's live updates. */
-import { doubtConnection } from "../frame/connection.ts";
+import { checkConnection } from "../frame/connection.ts";
 import { addressOf } from "./client.ts";
 
 type Listeners = Readonly<Record<string, (data: never) => void>>;
@@ -28,7 +28,7 @@ export function followChanges(
     }
     source.addEventListener("end", close);
     source.addEventListener("error", () => {
-      doubtConnection();
+      checkConnection();
       // Unless the stream is closed, the browser reconnects by itself.
       if (source?.readyState !== EventSource.CLOSED) return;
       close();

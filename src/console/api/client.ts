@@ -3,13 +3,13 @@
 import { signal } from "@preact/signals";
 import { parseJsonKeepingText, printJson } from "#base/json-text";
 import { joinSegments } from "#base/url-path";
-import { doubtConnection, noteAnswer } from "../frame/connection.ts";
-import { isCrowded } from "../frame/neighbours.ts";
+import { checkConnection, noteResponse } from "../frame/connection.ts";
+import { hasManyTabs } from "../frame/neighbours.ts";
 import { API } from "../frame/place.ts";
 import { firstRows } from "../model/first-rows.ts";
 
 /** An error response of the admin API, with the server's message. */
-export class Refusal extends Error {
+export class ApiRefusal extends Error {
   readonly status: number;
   /** The error code, as the manual lists it. */
   readonly code: string | undefined;
@@ -27,13 +27,13 @@ export const needsToken = signal(false);
 const UNAUTHENTICATED = 401;
 
 /** Returns whether the request was invalid (400), so that a retry would fail again. */
-export function isPointless(error: unknown): boolean {
-  return error instanceof Refusal && error.status === 400;
+export function isBadRequest(error: unknown): boolean {
+  return error instanceof ApiRefusal && error.status === 400;
 }
 
 /** Returns whether the user's role does not permit the request. */
 export function isForbidden(error: unknown): boolean {
-  return error instanceof Refusal && error.status === 403;
+  return error instanceof ApiRefusal && error.status === 403;
 }
 
 export interface RequestOptions {
@@ -51,9 +51,9 @@ export interface RequestOptions {
 
 const NOT_MODIFIED = 304;
 /** The error message for a request that got no response. */
-export const SILENCE = "This node does not answer. Trying again.";
+export const NO_RESPONSE_MESSAGE = "This node does not answer. Trying again.";
 /** The ETag of each response object. */
-const names = new WeakMap<object, string>();
+const etags = new WeakMap<object, string>();
 
 /**
  * Fetches JSON that changes over time. Given the previous response, it long-polls for a different
@@ -66,19 +66,19 @@ export async function requestLive<T extends object>(
   options: RequestOptions,
   known: T | undefined,
 ): Promise<T> {
-  const name = known && names.get(known);
+  const name = known && etags.get(known);
   // Use the browser's default `accept` header, so that the start page's preloaded response matches.
   const accept = { accept: "*/*" };
   const headers = name === undefined ? accept : { ...accept, "if-none-match": name };
   // The first request waits only briefly, since invocations in flight can be shown before the index
   // is built.
-  const wait = name === undefined ? "300ms" : isCrowded() ? "1s" : "30s";
+  const wait = name === undefined ? "300ms" : hasManyTabs() ? "1s" : "30s";
   const query = { ...options.query, wait };
   const response = await send(path, { ...options, query, headers });
   if (known !== undefined && response.status === NOT_MODIFIED) return known;
   const value = (await response.json()) as T;
   const etag = response.headers.get("etag");
-  if (etag !== null) names.set(value, etag);
+  if (etag !== null) etags.set(value, etag);
   return value;
 }
 
@@ -113,15 +113,15 @@ async function send(path: readonly string[], options: RequestOptions): Promise<R
   const cache = options.query?.["wait"] === undefined ? "no-store" : "default";
   const init: RequestInit = { method, headers, cache, ...body, ...(signal ? { signal } : {}) };
   const response = await fetch(addressOf(path, options.query), init).catch((cause: unknown) => {
-    if (signal?.aborted !== true) doubtConnection();
-    throw new Error(SILENCE, { cause });
+    if (signal?.aborted !== true) checkConnection();
+    throw new Error(NO_RESPONSE_MESSAGE, { cause });
   });
-  noteAnswer();
+  noteResponse();
   if (response.ok || response.status === NOT_MODIFIED) return response;
   const sentence = sentenceOf(await response.text());
   if (response.status === UNAUTHENTICATED) needsToken.value = true;
   const code = response.headers.get("stet-error") ?? undefined;
-  throw new Refusal(response.status, sentence ?? `The node answers ${response.status}`, code);
+  throw new ApiRefusal(response.status, sentence ?? `The node answers ${response.status}`, code);
 }
 
 /**
@@ -148,11 +148,11 @@ function sentenceOf(text: string): string | undefined {
 }
 
 /** A row of an SQL result. Null values are omitted. */
-export type Row = Readonly<Record<string, unknown>>;
+export type SqlRow = Readonly<Record<string, unknown>>;
 
 /** The result of an SQL statement. */
-export interface Found {
-  readonly rows: readonly Row[];
+export interface SqlResult {
+  readonly rows: readonly SqlRow[];
   /** False if the result was truncated because it is too large for the page. */
   readonly isWhole: boolean;
 }
@@ -160,7 +160,7 @@ export interface Found {
 const ANSWER_CHARACTERS_MAX = 10_000_000;
 
 /** Runs an SQL statement, and cancels it when the result grows too large for the page. */
-export async function runSql(sql: string, signal?: AbortSignal): Promise<Found> {
+export async function runSql(sql: string, signal?: AbortSignal): Promise<SqlResult> {
   const options = { method: "POST", json: { query: sql }, ...(signal ? { signal } : {}) } as const;
   const { body } = await send(["query"], options);
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
@@ -168,7 +168,7 @@ export async function runSql(sql: string, signal?: AbortSignal): Promise<Found> 
   while (text.length < ANSWER_CHARACTERS_MAX) {
     const read = await reader?.read();
     if (read === undefined || read.done) {
-      return { rows: (JSON.parse(text) as Found).rows, isWhole: true };
+      return { rows: (JSON.parse(text) as SqlResult).rows, isWhole: true };
     }
     text += read.value;
   }

@@ -4,10 +4,10 @@ import type { LimitUsage, RuleUse } from "#core/api-types/limits";
 import type { FlowChanges, FlowSettings } from "#core/api-types/rules";
 import type { PausedQueues } from "#core/api-types/server";
 import { unhashPath } from "#core/model/rule-pattern";
-import { Refusal, request, runSql } from "./client.ts";
+import { ApiRefusal, request, runSql } from "./client.ts";
 import { listInvocations } from "./invocations.ts";
 
-export interface Rule extends FlowSettings {
+export interface FlowRule extends FlowSettings {
   readonly pattern: string;
   /** The pattern as its author wrote it, if `pattern` contains hashes in place of names. */
   readonly written?: string | undefined;
@@ -23,7 +23,7 @@ export interface Rule extends FlowSettings {
  * The usage of a rule, either in total or for one of the scopes and limit keys that it currently
  * limits.
  */
-export interface Usage {
+export interface RuleUsageRow {
   readonly pattern: string;
   /**
    * The scope and limit key. It is missing for the total, whose `running` is that of the busiest
@@ -40,7 +40,7 @@ export interface Usage {
 }
 
 /** The calls that wait to start for one key or handler, with one scope and limit key. */
-export interface Queue {
+export interface QueueRow {
   readonly id: string;
   /**
    * Number of queues that this row sums up, since a plain service has many. Only a single queue can
@@ -63,11 +63,11 @@ export interface Queue {
   readonly isPaused: boolean;
 }
 
-export interface Limits {
-  readonly rules: readonly Rule[];
-  readonly usages: readonly Usage[];
+export interface FlowControlOverview {
+  readonly rules: readonly FlowRule[];
+  readonly usages: readonly RuleUsageRow[];
   readonly usage: LimitUsage;
-  readonly queues: readonly Queue[];
+  readonly queues: readonly QueueRow[];
   readonly tookMs: number;
 }
 
@@ -100,25 +100,25 @@ FROM sys_invocation WHERE status = 'pending' GROUP BY service, key, handler, sco
 ORDER BY waiting DESC, 1 LIMIT ${QUEUES_SHOWN}`;
 }
 
-export async function getLimits(signal: AbortSignal): Promise<Limits> {
+export async function getFlowControlOverview(signal: AbortSignal): Promise<FlowControlOverview> {
   const startMs = performance.now();
   const ask = async <T>(sql: string) => (await runSql(sql, signal)).rows as unknown as readonly T[];
   const paused = await listPaused(signal);
   const query = { holders: HOLDERS_SHOWN };
   const [rules, waiting, usage] = await Promise.all([
-    ask<Rule>(RULES),
-    ask<Queue>(queuesSql(paused)),
+    ask<FlowRule>(RULES),
+    ask<QueueRow>(queuesSql(paused)),
     request<LimitUsage>(["stet", "limits", "usage"], { query, signal }),
   ]);
   const show = `id:${waiting.map(({ first }) => first).join()}`;
   const firsts = waiting[0] && (await listInvocations({ show, limit: QUEUES_SHOWN }, signal));
   // Until an upgrade is finished, the usage API has no counts, so fall back to SQL.
   const isCounted = usage.rules.length > 0 || rules.length === 0;
-  const usages = isCounted ? usage.rules.flatMap(usagesOf) : await ask<Usage>(USAGES);
+  const usages = isCounted ? usage.rules.flatMap(usagesOf) : await ask<RuleUsageRow>(USAGES);
   // List paused queues even if they are empty, so that they can be resumed.
   const others = paused.filter((id) => !waiting.some((queue) => queue.id === id));
   const queues = [...waiting, ...others.map((id) => ({ id, waiting: 0 }))].map(
-    (queue: Omit<Queue, "isPaused">) => {
+    (queue: Omit<QueueRow, "isPaused">) => {
       const reason = firsts?.invocations.find(({ id }) => id === queue.first)?.sentence;
       return { ...queue, reason, isPaused: paused.includes(queue.id) };
     },
@@ -126,7 +126,14 @@ export async function getLimits(signal: AbortSignal): Promise<Limits> {
   return { rules, usages, usage, queues, tookMs: performance.now() - startMs };
 }
 
-function usagesOf({ pattern, written, running, waiting, held, levels }: RuleUse): readonly Usage[] {
+function usagesOf({
+  pattern,
+  written,
+  running,
+  waiting,
+  held,
+  levels,
+}: RuleUse): readonly RuleUsageRow[] {
   const limited = levels.filter(({ concurrency }) => concurrency !== null).slice(0, USAGES_SHOWN);
   const named = limited.map((level) => ({
     pattern,
@@ -142,7 +149,7 @@ async function listPaused(signal: AbortSignal): Promise<readonly string[]> {
     return (await request<PausedQueues>(["stet", "vqueues"], { signal })).paused;
   } catch (error) {
     // A restricted token sees only its own queues, and may not list the paused ones.
-    if (error instanceof Refusal && error.status === FORBIDDEN) return [];
+    if (error instanceof ApiRefusal && error.status === FORBIDDEN) return [];
     throw error;
   }
 }
@@ -153,7 +160,10 @@ async function listPaused(signal: AbortSignal): Promise<readonly string[]> {
  *
  * @returns the warnings about the rule
  */
-export async function putRule(rule: Rule, changes: FlowChanges = {}): Promise<readonly string[]> {
+export async function putRule(
+  rule: FlowRule,
+  changes: FlowChanges = {},
+): Promise<readonly string[]> {
   const { pattern, concurrency, description, disabled, version } = rule;
   const precondition = { type: version === undefined ? "does_not_exist" : "matches", version };
   const json = [
@@ -164,7 +174,7 @@ export async function putRule(rule: Rule, changes: FlowChanges = {}): Promise<re
   return written?.warnings ?? [];
 }
 
-export function deleteRule({ pattern, version }: Rule): Promise<unknown> {
+export function deleteRule({ pattern, version }: FlowRule): Promise<unknown> {
   const json = [{ pattern, expected_version: version }];
   return request(["limits", "rules", "bulk-delete"], { method: "POST", json });
 }

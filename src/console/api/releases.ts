@@ -8,11 +8,11 @@ import type {
   ReleaseReply,
 } from "#core/api-types/releases";
 import { request } from "./client.ts";
-import { foresee } from "./services.ts";
+import { forecastExpiry } from "./services.ts";
 
 const PATH = ["stet", "releases"] as const;
 
-export function getRights(signal: AbortSignal): Promise<DeploymentRights> {
+export function getDeploymentRights(signal: AbortSignal): Promise<DeploymentRights> {
   return request(["stet", "deployments", "rights"], { signal });
 }
 
@@ -35,9 +35,9 @@ export function endRelease(id: string, how: "promote" | "roll-back"): Promise<Re
 }
 
 /** Forecasts which objects a promotion would make expire sooner. */
-export async function foreseePromotion(id: string): Promise<readonly ExpiryForecast[]> {
+export async function forecastPromotion(id: string): Promise<readonly ExpiryForecast[]> {
   const options = { method: "POST", query: { dry_run: "true" } } as const;
-  return foresee(await request<ReleaseReply>([...PATH, id, "promote"], options));
+  return forecastExpiry(await request<ReleaseReply>([...PATH, id, "promote"], options));
 }
 
 /** Moves one page of runs off a deployment that was rolled back. */

@@ -5,7 +5,7 @@ import type { Payload, Step } from "../model/step.ts";
 import { request } from "./client.ts";
 import { getInvocation } from "./run.ts";
 
-export interface RunGlimpse {
+export interface RunExcerpt {
   readonly run: InvocationView;
   readonly input: Payload | undefined;
   readonly result: Payload | undefined;
@@ -20,11 +20,11 @@ const ENTRIES = 2 * STEPS_MAX + 1;
 const PREVIEW_BYTES = "4096";
 
 /** @param seesPayloads false for roles that may not read journals */
-export async function glimpseRun(
+export async function getRunExcerpt(
   id: string,
   seesPayloads: boolean,
   signal: AbortSignal,
-): Promise<RunGlimpse> {
+): Promise<RunExcerpt> {
   const read = (from: number, limit: number) => {
     const query = { from: String(from), limit: String(limit), preview: PREVIEW_BYTES };
     return request<JournalView>(["stet", "invocations", id, "journal"], { query, signal });

@@ -34,14 +34,14 @@ export function getSettings(service: string, signal: AbortSignal): Promise<Servi
 }
 
 /** The part of a dry run's response that forecasts which objects would expire sooner. */
-type Foreseen = Pick<RegisteredDeployment, "expiry">;
+type DryRunExpiry = Pick<RegisteredDeployment, "expiry">;
 
-export function changeSettings(service: string, json: object): Promise<Foreseen> {
+export function changeSettings(service: string, json: object): Promise<DryRunExpiry> {
   return request(["services", service], { method: "PATCH", json });
 }
 
 /** Completes a dry run's expiry forecast, by counting the objects that it did not reach. */
-export function foresee({ expiry = [] }: Foreseen): Promise<readonly ExpiryForecast[]> {
+export function forecastExpiry({ expiry = [] }: DryRunExpiry): Promise<readonly ExpiryForecast[]> {
   return Promise.all(
     expiry.map((first) =>
       finishForecast(first, (query) =>
@@ -58,20 +58,20 @@ export async function listDeployments(signal: AbortSignal): Promise<readonly Dep
 }
 
 /** A deployment's URI, or its Lambda function. */
-export type Address =
+export type DeploymentAddress =
   | { readonly uri: string }
   | { readonly arn: string; readonly assume_role_arn: string };
 
 /** The options of a gradual release: either a fixed share, or steps that Stet advances through. */
-export type ReleaseWish = { readonly auto_rollback: boolean } & (
+export type GradualReleaseOptions = { readonly auto_rollback: boolean } & (
   | { readonly percent: number }
   | { readonly steps: readonly number[]; readonly step_time: string; readonly min_calls: number }
 );
 
 /** @param isDryRun only discovers the deployment's services, without registering it */
 export function registerDeployment(
-  address: Address,
-  release: ReleaseWish | undefined,
+  address: DeploymentAddress,
+  release: GradualReleaseOptions | undefined,
   isDryRun: boolean,
 ): Promise<RegisteredDeployment> {
   const json = { ...address, ...(release && { release }), dry_run: isDryRun };
@@ -80,7 +80,7 @@ export function registerDeployment(
 
 /** New code at an address, or a registered deployment by its id. */
 export type ReplayedCode =
-  | Address
+  | DeploymentAddress
   | { readonly deployment: string; readonly services?: readonly string[] };
 
 /**
@@ -95,7 +95,7 @@ export function replayCalls(
   return request(["stet", "replay"], { method: "POST", json });
 }
 
-export function getNeeds(signal: AbortSignal): Promise<NeedsReport> {
+export function getDeploymentNeeds(signal: AbortSignal): Promise<NeedsReport> {
   return request(["stet", "deployments", "needs"], { signal });
 }
 

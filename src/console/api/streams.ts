@@ -4,9 +4,9 @@ import type {
   StreamList,
   StreamMessagePage,
 } from "#core/api-types/streams";
-import { isCrowded } from "../frame/neighbours.ts";
+import { hasManyTabs } from "../frame/neighbours.ts";
 import { type StreamText, withPage } from "../model/stream-text.ts";
-import { Refusal, request } from "./client.ts";
+import { ApiRefusal, request } from "./client.ts";
 
 /**
  * Maximum number of pages to read per hundred streams wanted. A search among very many streams
@@ -52,14 +52,14 @@ export async function followStream(
   signal: AbortSignal,
   known?: StreamText,
 ): Promise<StreamText> {
-  const wait = isCrowded() ? "1s" : "30s";
+  const wait = hasManyTabs() ? "1s" : "30s";
   const query = known ? { offset: known.page.next_offset, wait } : { last: LAST_APPENDS };
   try {
     const path = [...pathOf(stream), "messages"];
     return withPage(known, await request<StreamMessagePage>(path, { query, signal }));
   } catch (error) {
     // The stream was trimmed or recreated, so start again at its end.
-    const isGone = error instanceof Refusal && error.code === "STREAM_OFFSET_GONE";
+    const isGone = error instanceof ApiRefusal && error.code === "STREAM_OFFSET_GONE";
     if (known && isGone) return followStream(stream, signal);
     throw error;
   }

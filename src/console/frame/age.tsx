@@ -3,10 +3,10 @@ import { type Signal, signal } from "@preact/signals";
 import { useLayoutEffect } from "preact/hooks";
 import { formatAge } from "../model/format.ts";
 import { formatTime, now } from "../parts/time.tsx";
-import { silentSince } from "./connection.ts";
+import { unreachableSince } from "./connection.ts";
 
 /** The time of a view's last response from the node, and how fresh its data is. */
-export interface Heard {
+export interface Freshness {
   readonly atMs: number;
   /**
    * `live`: the node sends changes. `read`: the data is not updated continuously. `stale`: a
@@ -16,13 +16,13 @@ export interface Heard {
 }
 
 /** Returns the freshness of a response that has just arrived. */
-export function heardOf(answer: unknown, isLive: boolean): Heard {
+export function freshnessOf(answer: unknown, isLive: boolean): Freshness {
   const since = (answer as { readonly behind_since?: string } | undefined)?.behind_since;
   if (since !== undefined) return { atMs: Date.parse(since), is: "stale" };
   return { atMs: Date.now(), is: isLive ? "live" : "read" };
 }
 
-type Source = Signal<Heard | undefined>;
+type Source = Signal<Freshness | undefined>;
 
 /**
  * One signal for each mounted resource. A page requests its main data first, so that comes first.
@@ -30,7 +30,7 @@ type Source = Signal<Heard | undefined>;
 const sources = signal<readonly Source[]>([]);
 
 /** Registers the data of a component, so that the top bar can show its age. */
-export function useAge(source: Source): void {
+export function useDataAge(source: Source): void {
   useLayoutEffect(() => {
     sources.value = [...sources.peek(), source];
     return () => {
@@ -39,18 +39,18 @@ export function useAge(source: Source): void {
   }, [source]);
 }
 
-export function Age() {
+export function DataAge() {
   const all = sources.value.flatMap((source) => source.value ?? []);
-  const that = (is: Heard["is"]) => all.find((each) => each.is === is);
-  const heard = that("stale") ?? that("live") ?? all[0];
-  if (heard === undefined) return <span class="age" />;
-  const is = silentSince.value === undefined ? heard.is : "stale";
-  const age = formatAge(Math.max(1_000, now.value - heard.atMs));
+  const that = (is: Freshness["is"]) => all.find((each) => each.is === is);
+  const freshness = that("stale") ?? that("live") ?? all[0];
+  if (freshness === undefined) return <span class="age" />;
+  const is = unreachableSince.value === undefined ? freshness.is : "stale";
+  const age = formatAge(Math.max(1_000, now.value - freshness.atMs));
   return (
     <span
       class="age small"
       data-state={{ live: "succeeded", read: "", stale: "failing" }[is]}
-      title={`As of ${formatTime(heard.atMs)}`}
+      title={`As of ${formatTime(freshness.atMs)}`}
     >
       {is === "live" ? "live" : `${age} old`}
     </span>

@@ -2,10 +2,10 @@ import { useSignal } from "@preact/signals";
 import type { ComponentType } from "preact";
 import { signedInName, signOut } from "../api/access.ts";
 import { needsToken } from "../api/client.ts";
-import { Refused } from "../parts/refused.tsx";
-import { Age } from "./age.tsx";
+import { ActionError } from "../parts/refused.tsx";
+import { DataAge } from "./age.tsx";
 import { finderIsOpen } from "./finder.tsx";
-import { place, to } from "./place.ts";
+import { currentView, linkTo } from "./place.ts";
 
 /** A page listed in the top bar. The page itself interprets the path after its name. */
 export interface Page {
@@ -19,13 +19,13 @@ export interface Page {
 const RARE = new Set(["audit", "subscriptions", "events", "streams", "views"]);
 
 /** The navigation bar. It is on top, not at the side, to leave the full width for data. */
-export function Bar({ pages }: { readonly pages: readonly Page[] }) {
-  const current = place.value.path[0] ?? "";
+export function TopBar({ pages }: { readonly pages: readonly Page[] }) {
+  const current = currentView.value.path[0] ?? "";
   const problem = useSignal<unknown>(undefined);
   const name = needsToken.value ? undefined : signedInName();
   return (
     <header class="bar">
-      <a class="wordmark" href={to([])} aria-label="stet: start page">
+      <a class="wordmark" href={linkTo([])} aria-label="stet: start page">
         stet
       </a>
       <nav aria-label="Pages">
@@ -61,8 +61,8 @@ export function Bar({ pages }: { readonly pages: readonly Page[] }) {
         <span>Order number, key, id, error, page …</span>
         <kbd>/</kbd>
       </button>
-      <Age />
-      <Refused why={problem.value} />
+      <DataAge />
+      <ActionError why={problem.value} />
       {name !== undefined && (
         <button
           type="button"
@@ -84,7 +84,7 @@ export function Bar({ pages }: { readonly pages: readonly Page[] }) {
 function PageLink({ page: { name, title }, isCurrent }: { page: Page; isCurrent: boolean }) {
   return (
     <a
-      href={to(name === "" ? [] : [name])}
+      href={linkTo(name === "" ? [] : [name])}
       aria-current={isCurrent ? "page" : undefined}
       ref={isCurrent ? keepInView : null}
     >

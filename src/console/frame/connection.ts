@@ -1,49 +1,49 @@
 /** Detects whether the node that serves the console is reachable. */
 import { signal } from "@preact/signals";
-import { isCrowded } from "./neighbours.ts";
+import { hasManyTabs } from "./neighbours.ts";
 import { API } from "./place.ts";
 
 /** The time at which the node stopped responding, or undefined while it responds. */
-export const silentSince = signal<number | undefined>(undefined);
+export const unreachableSince = signal<number | undefined>(undefined);
 
 /** Interval of health checks. Long polls alone would take long to notice that the node is down. */
 const CHECK_MS = 5_000;
 const RETRY_MS = 1_000;
 /** The timeout is long so that a busy node does not count as down. */
 const TIMEOUT_MS = 8_000;
-let isAsking = false;
+let isChecking = false;
 let answeredAtMs = Number.NEGATIVE_INFINITY;
 
 /** Records that the node responded to a request, which makes the next health check unnecessary. */
-export function noteAnswer(): void {
+export function noteResponse(): void {
   answeredAtMs = performance.now();
 }
 
 /** Polls the health endpoint until the node responds. Call this when a request got no response. */
-export function doubtConnection(): void {
-  if (isAsking) return;
-  isAsking = true;
-  void ask();
+export function checkConnection(): void {
+  if (isChecking) return;
+  isChecking = true;
+  void pollHealth();
 }
 
-async function ask(): Promise<void> {
+async function pollHealth(): Promise<void> {
   try {
     const signal = AbortSignal.timeout(TIMEOUT_MS);
     await fetch(new URL("health", API), { cache: "no-store", signal });
-    isAsking = false;
-    silentSince.value = undefined;
+    isChecking = false;
+    unreachableSince.value = undefined;
   } catch (error) {
     // With many tabs open, the request may have timed out while it was queued in the browser.
-    const isOver = (error as Error).name === "TimeoutError" && isCrowded();
-    if (!isOver) silentSince.value ??= Date.now();
-    setTimeout(ask, RETRY_MS);
+    const isOver = (error as Error).name === "TimeoutError" && hasManyTabs();
+    if (!isOver) unreachableSince.value ??= Date.now();
+    setTimeout(pollHealth, RETRY_MS);
   }
 }
 
 /** Starts periodic health checks, which run only while the tab is visible. */
 export function watchConnection(): void {
-  addEventListener("offline", doubtConnection);
+  addEventListener("offline", checkConnection);
   setInterval(() => {
-    if (!document.hidden && performance.now() - answeredAtMs > CHECK_MS) doubtConnection();
+    if (!document.hidden && performance.now() - answeredAtMs > CHECK_MS) checkConnection();
   }, CHECK_MS);
 }

@@ -3,8 +3,8 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import { request } from "../api/client.ts";
 import { listViews } from "../api/views.ts";
 import type { Page } from "./bar.tsx";
-import { keysAreShown } from "./key-list.tsx";
-import { go, to } from "./place.ts";
+import { shortcutsAreShown } from "./key-list.tsx";
+import { linkTo, navigate } from "./place.ts";
 import { nextTheme, theme, zone } from "./theme.ts";
 
 export const finderIsOpen = signal(false);
@@ -16,7 +16,7 @@ interface Finding {
 }
 
 const FINDINGS_MAX = 12;
-const PATIENCE_MS = 1_000;
+const NAMES_TIMEOUT_MS = 1_000;
 
 /** The command palette: one search field for ids, keys, services, pages and actions. */
 export function Finder({ pages }: { readonly pages: readonly Page[] }) {
@@ -59,8 +59,8 @@ export function Finder({ pages }: { readonly pages: readonly Page[] }) {
       event.preventDefault();
       // A fast typist may press Enter before the service names have loaded. Wait briefly: without
       // them, `Service/key` is searched as plain text.
-      const patience = new Promise((resolve) => setTimeout(resolve, PATIENCE_MS));
-      void Promise.race([loading.current, patience]).then(() => open(findNow()[chosen.value]));
+      const timeout = new Promise((resolve) => setTimeout(resolve, NAMES_TIMEOUT_MS));
+      void Promise.race([loading.current, timeout]).then(() => open(findNow()[chosen.value]));
     }
   };
   return (
@@ -127,20 +127,20 @@ function find(
   const opens = (title: string, kind: string, href: string): Finding => ({
     title,
     kind,
-    run: () => go(href),
+    run: () => navigate(href),
   });
   const exact: Finding[] = [];
-  if (/^inv_1\w+$/.test(text)) exact.push(opens(text, "run", to(["invocations", text])));
-  if (/^dp_1\w+$/.test(text)) exact.push(opens(text, "deployment", to(["deployments", text])));
+  if (/^inv_1\w+$/.test(text)) exact.push(opens(text, "run", linkTo(["invocations", text])));
+  if (/^dp_1\w+$/.test(text)) exact.push(opens(text, "deployment", linkTo(["deployments", text])));
   const [service = "", ...rest] = text.split("/");
   if (rest.length > 0 && services.includes(service)) {
     const key = rest.join("/");
-    if (key !== "") exact.push(opens(text, "object", to(["objects", service, key])));
+    if (key !== "") exact.push(opens(text, "object", linkTo(["objects", service, key])));
   }
   const named: Finding[] = [
-    ...services.map((name) => opens(name, "service", to(["services", name]))),
-    ...views.map((name) => opens(name, "saved view", to(["views", name]))),
-    ...pages.map(({ name, title }) => opens(title, "page", to(name === "" ? [] : [name]))),
+    ...services.map((name) => opens(name, "service", linkTo(["services", name]))),
+    ...views.map((name) => opens(name, "saved view", linkTo(["views", name]))),
+    ...pages.map(({ name, title }) => opens(title, "page", linkTo(name === "" ? [] : [name]))),
     { title: `Colours: ${theme.value}`, kind: "change", run: nextTheme },
     {
       title: `Times: ${zone.value === "utc" ? "UTC" : "of this place"}`,
@@ -153,12 +153,12 @@ function find(
       title: "Keys",
       kind: "help",
       run: () => {
-        keysAreShown.value = true;
+        shortcutsAreShown.value = true;
       },
     },
   ];
   const wanted = text.toLowerCase();
   const matching = named.filter(({ title }) => title.toLowerCase().includes(wanted));
-  const anywhere = opens(`“${text}” in runs`, "search", to(["invocations"], { show: text }));
+  const anywhere = opens(`“${text}” in runs`, "search", linkTo(["invocations"], { show: text }));
   return text === "" ? named.slice(-pages.length - 3) : [...exact, ...matching, anywhere];
 }

@@ -1,6 +1,6 @@
 import type { Signal } from "@preact/signals";
 
 /** Inverts a boolean signal, such as whether a section is open. */
-export function flip(isOpen: Signal<boolean>): void {
+export function toggle(isOpen: Signal<boolean>): void {
   isOpen.value = !isOpen.value;
 }

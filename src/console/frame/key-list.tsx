@@ -1,12 +1,12 @@
 import { signal } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { currentKeys } from "./keys.ts";
+import { currentShortcuts } from "./keys.ts";
 
-export const keysAreShown = signal(false);
+export const shortcutsAreShown = signal(false);
 
-export function KeyList() {
+export function ShortcutList() {
   const dialog = useRef<HTMLDialogElement>(null);
-  const isShown = keysAreShown.value;
+  const isShown = shortcutsAreShown.value;
   useLayoutEffect(() => {
     if (isShown) dialog.current?.showModal();
     else dialog.current?.close();
@@ -17,15 +17,15 @@ export function KeyList() {
       class="keys"
       aria-label="Keys"
       onClose={() => {
-        keysAreShown.value = false;
+        shortcutsAreShown.value = false;
       }}
       onClick={() => {
-        keysAreShown.value = false;
+        shortcutsAreShown.value = false;
       }}
     >
       <h2>Keys on this page</h2>
       <ul>
-        {currentKeys().map(({ key, or, does }) => (
+        {currentShortcuts().map(({ key, or, does }) => (
           <li key={key}>
             <kbd>{nameOf(key)}</kbd>
             {or !== undefined && <kbd>{nameOf(or)}</kbd>}

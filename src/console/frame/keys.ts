@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import { useLayoutEffect } from "preact/hooks";
 
 /** A keyboard shortcut, with a short description of its action. */
-export interface Key {
+export interface Shortcut {
   readonly key: string;
   /** An alternative key for the same action. */
   readonly or?: string;
@@ -11,15 +11,15 @@ export interface Key {
   readonly run: () => void;
 }
 
-const layers = signal<readonly (readonly Key[])[]>([]);
+const layers = signal<readonly (readonly Shortcut[])[]>([]);
 
 /** Returns all active shortcuts, those of the page first. */
-export function currentKeys(): readonly Key[] {
+export function currentShortcuts(): readonly Shortcut[] {
   return [...layers.value].reverse().flat();
 }
 
 /** Registers shortcuts for as long as the component is mounted. */
-export function useKeys(keys: readonly Key[]): void {
+export function useShortcuts(keys: readonly Shortcut[]): void {
   // A layout effect runs synchronously, so the shortcuts are registered before the next key press.
   useLayoutEffect(() => {
     layers.value = [...layers.peek(), keys];
@@ -42,7 +42,7 @@ export function listenForKeys(): void {
     // Enter and Space already activate a focused button or link.
     const isControl = event.target instanceof Element && event.target.matches("a, button, summary");
     if (isControl && (event.key === "Enter" || event.key === " ")) return;
-    const found = currentKeys().find(({ key, or }) => key === event.key || or === event.key);
+    const found = currentShortcuts().find(({ key, or }) => key === event.key || or === event.key);
     if (found === undefined) return;
     event.preventDefault();
     found.run();

@@ -9,7 +9,7 @@ const FORGOTTEN_MS = 12_000;
 /**
  * With this many other tabs, this tab's long poll and its other requests use up the connections.
  */
-const NEIGHBOURS_MAX = 3;
+const OTHER_TABS_MAX = 3;
 /**
  * Short polls make the server recompute its counts more often, so the pause between them is longer.
  */
@@ -26,26 +26,26 @@ const channel = new BroadcastChannel("console");
  * just count as one.
  */
 const self = performance.timeOrigin;
-const heardAtMs = new Map<number, number>();
+const lastSeenAtMs = new Map<number, number>();
 
 /** Whether so many tabs are open that they have to share connections. */
-export function isCrowded(): boolean {
+export function hasManyTabs(): boolean {
   const sinceMs = Date.now() - FORGOTTEN_MS;
-  return [...heardAtMs.values()].filter((atMs) => atMs > sinceMs).length >= NEIGHBOURS_MAX;
+  return [...lastSeenAtMs.values()].filter((atMs) => atMs > sinceMs).length >= OTHER_TABS_MAX;
 }
 
 /** Returns the pause in milliseconds between a response with live data and the next long poll. */
 export function livePause(): number {
-  return isCrowded() ? CROWDED_PAUSE_MS : LIVE_MS;
+  return hasManyTabs() ? CROWDED_PAUSE_MS : LIVE_MS;
 }
 
 /** Starts announcing this tab to the other tabs, and listening for their announcements. */
-export function meetNeighbours(): void {
+export function watchOtherTabs(): void {
   const greet = (isNew: boolean): void => {
     if (!document.hidden) channel.postMessage({ from: self, isNew } satisfies Greeting);
   };
   channel.addEventListener("message", ({ data }: MessageEvent<Greeting>) => {
-    heardAtMs.set(data.from, Date.now());
+    lastSeenAtMs.set(data.from, Date.now());
     if (data.isNew) greet(false);
   });
   setInterval(() => greet(false), EVERY_MS);

@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import type { ComponentType } from "preact";
 import { useEffect } from "preact/hooks";
 import type * as RarePages from "../pages/rare-pages.ts";
-import { Problem } from "../parts/sentence.tsx";
+import { LoadStatus } from "../parts/sentence.tsx";
 
 const pages = signal<typeof RarePages | undefined>(undefined);
 const problem = signal<string | undefined>(undefined);
@@ -20,6 +20,6 @@ export function onDemand(name: keyof typeof RarePages): ComponentType {
   return function RarePage() {
     useEffect(() => void load(), []);
     const Page = pages.value?.[name];
-    return Page ? <Page /> : <Problem problem={problem.value} waitsFor="the page" isPage />;
+    return Page ? <Page /> : <LoadStatus problem={problem.value} waitsFor="the page" isPage />;
   };
 }

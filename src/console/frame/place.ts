@@ -12,18 +12,18 @@ export const API = new URL("../", ROOT);
 const FROM_HERE = "from here";
 
 /** The address of a view: its path segments and query parameters. */
-export interface Place {
+export interface ViewAddress {
   readonly path: readonly string[];
   readonly query: URLSearchParams;
 }
 
-export const place = signal<Place>(read());
+export const currentView = signal<ViewAddress>(read());
 
 /**
  * Returns the link to a path in the console, with encoded segments. If a URL cannot hold a segment,
  * such as the key "..", the link leads to the parent list.
  */
-export function to(
+export function linkTo(
   path: readonly string[],
   query: Readonly<Record<string, string | undefined>> = {},
 ): string {
@@ -36,20 +36,20 @@ export function to(
 }
 
 /** Returns the link to the page of an object or workflow. */
-export function toObject(of: {
+export function linkToObject(of: {
   service: string;
   key: string | null;
   scope: string | null;
 }): string {
-  return to(["objects", of.service, of.key ?? ""], { scope: of.scope ?? undefined });
+  return linkTo(["objects", of.service, of.key ?? ""], { scope: of.scope ?? undefined });
 }
 
 /** Opens a view. With `replace`, it adds no entry to the browser's history. */
-export function go(href: string, { replace = false } = {}): void {
+export function navigate(href: string, { replace = false } = {}): void {
   if (replace) history.replaceState(history.state, "", href);
   else history.pushState(FROM_HERE, "", href);
   batch(() => {
-    place.value = read();
+    currentView.value = read();
   });
   if (!replace) scrollTo(0, 0);
 }
@@ -59,20 +59,23 @@ export function go(href: string, { replace = false } = {}): void {
  * not come from a view of the console.
  */
 export function goBack(otherwise: string): void {
-  if (history.state === null) go(otherwise);
+  if (history.state === null) navigate(otherwise);
   else history.back();
 }
 
 /** Updates the query parameters of the current view. An empty value removes its parameter. */
-export function show(changes: Readonly<Record<string, string | undefined>>, replace = true): void {
-  const { path, query } = place.peek();
-  go(to(path, { ...Object.fromEntries(query), ...changes }), { replace });
+export function setQuery(
+  changes: Readonly<Record<string, string | undefined>>,
+  replace = true,
+): void {
+  const { path, query } = currentView.peek();
+  navigate(linkTo(path, { ...Object.fromEntries(query), ...changes }), { replace });
 }
 
 /** Intercepts clicks on internal links, so that they navigate without reloading the console. */
 export function followLinks(): void {
   addEventListener("popstate", () => {
-    place.value = read();
+    currentView.value = read();
   });
   document.addEventListener("click", (event) => {
     const link = (event.target as Element).closest?.("a");
@@ -81,11 +84,11 @@ export function followLinks(): void {
     if (event.metaKey || event.ctrlKey || event.shiftKey || event.altKey) return;
     if (link.origin !== ROOT.origin || !link.pathname.startsWith(ROOT.pathname)) return;
     event.preventDefault();
-    go(link.pathname + link.search);
+    navigate(link.pathname + link.search);
   });
 }
 
-function read(): Place {
+function read(): ViewAddress {
   const path = location.pathname.slice(ROOT.pathname.length).split("/").filter(Boolean);
   return { path: path.map(decode), query: new URLSearchParams(location.search) };
 }

@@ -5,9 +5,9 @@
 import { type Signal, signal, useSignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 import { errorMessage } from "#base/error-message";
-import { isPointless } from "../api/client.ts";
-import { type Heard, heardOf, useAge } from "./age.tsx";
-import { silentSince } from "./connection.ts";
+import { isBadRequest } from "../api/client.ts";
+import { type Freshness, freshnessOf, useDataAge } from "./age.tsx";
+import { unreachableSince } from "./connection.ts";
 import { livePause } from "./neighbours.ts";
 
 export interface Resource<T> {
@@ -17,7 +17,7 @@ export interface Resource<T> {
   readonly problem: string | undefined;
 }
 
-export interface Loading<T> {
+export interface ResourceHandle<T> {
   readonly state: Signal<Resource<T>>;
   readonly refresh: () => void;
 }
@@ -42,29 +42,29 @@ export function useResource<T>(
   what: string,
   load: (signal: AbortSignal, known: T | undefined) => Promise<T>,
   everyMs: (value: T) => number | undefined = () => undefined,
-): Loading<T> {
+): ResourceHandle<T> {
   // Create a new signal for each `what`, so that no frame shows the response to another request.
   const state = useMemo(
     () => signal<Resource<T>>({ value: undefined, problem: undefined }),
     [what],
   );
-  const heard = useSignal<Heard | undefined>(undefined);
-  useAge(heard);
-  const question = useSignal(0);
-  const asked = question.value;
+  const freshness = useSignal<Freshness | undefined>(undefined);
+  useDataAge(freshness);
+  const refreshCount = useSignal(0);
+  const generation = refreshCount.value;
   useEffect(() => {
-    let asking = new AbortController();
+    let controller = new AbortController();
     let timer: ReturnType<typeof setTimeout> | undefined;
     let failures = 0;
     let known: T | undefined;
     let isResting = false;
     const markStale = (): void => {
-      const last = heard.peek();
-      heard.value = last && { ...last, is: "stale" };
+      const last = freshness.peek();
+      freshness.value = last && { ...last, is: "stale" };
     };
-    const ask = async (): Promise<void> => {
-      asking = new AbortController();
-      const { signal } = asking;
+    const poll = async (): Promise<void> => {
+      controller = new AbortController();
+      const { signal } = controller;
       isResting = false;
       let pauseMs: number | undefined;
       try {
@@ -75,49 +75,49 @@ export function useResource<T>(
         const { value: shown, problem } = state.peek();
         if (value !== shown || problem !== undefined) state.value = { value, problem: undefined };
         pauseMs = everyMs(value);
-        heard.value = heardOf(value, (pauseMs ?? Infinity) <= livePause());
-        if (heard.peek()?.is === "stale") pauseMs ??= BEHIND_MS;
+        freshness.value = freshnessOf(value, (pauseMs ?? Infinity) <= livePause());
+        if (freshness.peek()?.is === "stale") pauseMs ??= BEHIND_MS;
       } catch (error) {
         if (signal.aborted) return;
         const problem = errorMessage(error);
         state.value = { value: state.peek().value, problem };
         markStale();
-        if (isPointless(error)) return;
+        if (isBadRequest(error)) return;
         pauseMs = Math.min(RETRY_MS_MAX, FIRST_RETRY_MS * 2 ** failures++);
       }
       if (pauseMs === undefined) return;
       isResting = document.hidden;
-      if (!isResting) timer = setTimeout(ask, pauseMs);
+      if (!isResting) timer = setTimeout(poll, pauseMs);
     };
     const onVisibility = (): void => {
       if (!document.hidden && isResting) {
         // Without a previous result, the node responds immediately instead of waiting for a change.
         known = undefined;
         markStale();
-        void ask();
+        void poll();
       }
       if (!document.hidden || known === undefined || everyMs(known) === undefined) return;
-      asking.abort();
+      controller.abort();
       clearTimeout(timer);
       isResting = true;
     };
     document.addEventListener("visibilitychange", onVisibility);
-    void ask();
-    const unsubscribe = silentSince.subscribe((since) => {
+    void poll();
+    const unsubscribe = unreachableSince.subscribe((since) => {
       if (since !== undefined || failures === 0 || document.hidden) return;
       // The node is reachable again: clear the error and retry without waiting for the backoff.
       state.value = { value: state.peek().value, problem: undefined };
-      asking.abort();
+      controller.abort();
       clearTimeout(timer);
       known = undefined;
-      void ask();
+      void poll();
     });
     return () => {
       unsubscribe();
-      asking.abort();
+      controller.abort();
       clearTimeout(timer);
       document.removeEventListener("visibilitychange", onVisibility);
     };
-  }, [what, asked]);
-  return { state, refresh: () => question.value++ };
+  }, [what, generation]);
+  return { state, refresh: () => refreshCount.value++ };
 }

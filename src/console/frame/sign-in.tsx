@@ -1,11 +1,11 @@
 import { signal } from "@preact/signals";
-import { listProviders, signInAt, signInWithToken, takeProblem } from "../api/access.ts";
+import { listProviders, signInAt, signInWithToken, takeSignInError } from "../api/access.ts";
 import { Form } from "../parts/form.tsx";
-import { Refused } from "../parts/refused.tsx";
+import { ActionError } from "../parts/refused.tsx";
 import { useResource } from "./resource.ts";
 
 /** The error of the last sign-in attempt, including one that redirected to an identity provider. */
-const problem = signal<unknown>(takeProblem());
+const problem = signal<unknown>(takeSignInError());
 
 /** The sign-in page. The browser remembers the user afterwards. */
 export function SignIn() {
@@ -49,7 +49,7 @@ function Providers({
             Sign in with {title}
           </button>
         ))}
-        <Refused why={problem.value} />
+        <ActionError why={problem.value} />
       </div>
     </div>
   );

@@ -6,14 +6,14 @@
 /**
  * A time interval. `works` is true if a step is executing in it, and false if it is only waiting.
  */
-export interface Stretch {
+export interface TimeInterval {
   readonly startMs: number;
   readonly endMs: number;
   readonly works: boolean;
 }
 
 /** An idle period that the axis collapses to a small width. */
-export interface Fold {
+export interface AxisFold {
   readonly x: number;
   readonly width: number;
   readonly durationMs: number;
@@ -25,7 +25,7 @@ export interface Tick {
 }
 
 export interface Axis {
-  readonly folds: readonly Fold[];
+  readonly folds: readonly AxisFold[];
   readonly ticks: readonly Tick[];
   /** Converts a time to a position in pixels. */
   x(atMs: number): number;
@@ -53,8 +53,8 @@ interface Piece {
  *
  * @param originMs the time that ticks label as offset 0
  */
-export function layOut(
-  stretches: readonly Stretch[],
+export function layOutAxis(
+  stretches: readonly TimeInterval[],
   options: { readonly width: number; readonly originMs: number; readonly folds: boolean },
 ): Axis {
   const pieces = piecesOf(stretches, options);
@@ -80,7 +80,7 @@ export function layOut(
 }
 
 function piecesOf(
-  stretches: readonly Stretch[],
+  stretches: readonly TimeInterval[],
   { width, folds }: { readonly width: number; readonly folds: boolean },
 ): readonly Piece[] {
   const gaps = gapsOf(stretches);
@@ -98,12 +98,12 @@ function piecesOf(
     restMs = othersMs;
   }
   const foldPixels = Math.min(FOLD_PIXELS, Math.max(0, 0.6 * width) / Math.max(1, folded.size));
-  const room = Math.max(1, width - folded.size * foldPixels);
+  const unfoldedPixels = Math.max(1, width - folded.size * foldPixels);
   let x = 0;
   return gaps.map((gap) => {
     const isFolded = folded.has(gap);
     const part = (gap.endMs - gap.startMs) / Math.max(1e-6, restMs);
-    const piece = { ...gap, isFolded, x, width: isFolded ? foldPixels : room * part };
+    const piece = { ...gap, isFolded, x, width: isFolded ? foldPixels : unfoldedPixels * part };
     x += piece.width;
     return piece;
   });
@@ -120,7 +120,7 @@ function workOf(gaps: readonly Gap[]): number {
 }
 
 /** Splits the time into consecutive gaps, at every start and end of an interval. */
-function gapsOf(stretches: readonly Stretch[]): readonly Gap[] {
+function gapsOf(stretches: readonly TimeInterval[]): readonly Gap[] {
   const moments = [...new Set(stretches.flatMap(({ startMs, endMs }) => [startMs, endMs]))];
   moments.sort((a, b) => a - b);
   const work = stretches.filter(({ works }) => works);

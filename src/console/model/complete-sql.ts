@@ -25,7 +25,7 @@ export function completeSql(
   text: string,
   caret: number,
   schema: Schema,
-  isAsked = false,
+  isExplicit = false,
 ): Completion | undefined {
   const blank = (part: string) => part.replace(NO_CODE, (found) => "'".repeat(found.length));
   // Append a probe letter. It is blanked out if the caret is in a string literal or a comment.
@@ -36,7 +36,7 @@ export function completeSql(
   const head = before.slice(Math.max(0, from - 200), from);
   const owner = /(\w+)\.$/.exec(head)?.[1];
   const isTable = /\b(?:from|join|describe)\s+$/i.test(head);
-  if (/^\d/.test(word) || (word === "" && !isAsked && !isTable && !owner)) return undefined;
+  if (/^\d/.test(word) || (word === "" && !isExplicit && !isTable && !owner)) return undefined;
   // The shortest matching table comes first, since typing more letters reaches the longer ones.
   const tables = [...schema.keys()].sort((left, right) => (word ? left.length - right.length : 0));
   const all = isTable ? named(tables, "table") : namesIn(blank(text), owner, schema);

@@ -3,7 +3,7 @@
  * below each call.
  */
 import { criticalPath } from "#core/journal/step-times";
-import type { Stretch } from "./axis.ts";
+import type { TimeInterval } from "./axis.ts";
 import type { Step } from "./step.ts";
 
 export interface Flame {
@@ -70,7 +70,7 @@ export function isWork({ works, calledId }: Step): boolean {
 }
 
 /** Returns the flames that overlap `time`, or all flames if `time` is undefined. */
-export function within<T extends Pick<Flame, "startMs" | "endMs">>(
+export function flamesWithin<T extends Pick<Flame, "startMs" | "endMs">>(
   flames: readonly T[],
   time: Pick<Flame, "startMs" | "endMs"> | undefined,
 ): readonly T[] {
@@ -84,7 +84,11 @@ export function within<T extends Pick<Flame, "startMs" | "endMs">>(
  * Returns the intervals in which any handler executes, as input for the axis. Intervals too close
  * to tell apart are merged.
  */
-export function busyTimes(flames: readonly Flame[], startMs: number, endMs: number): Stretch[] {
+export function busyTimes(
+  flames: readonly Flame[],
+  startMs: number,
+  endMs: number,
+): TimeInterval[] {
   const closeMs = (endMs - startMs) * PAUSE_PART;
   const busy: { startMs: number; endMs: number; works: boolean }[] = [];
   const work = flames

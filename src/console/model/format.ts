@@ -73,7 +73,7 @@ const HIDDEN =
  * Escapes the characters in user-supplied text that are invisible or could affect the surrounding
  * text.
  */
-export function visible(text: string): string {
+export function escapeInvisible(text: string): string {
   return text.replace(HIDDEN, (character) => {
     const code = character.codePointAt(0) ?? 0;
     return `‹U+${code.toString(16).toUpperCase().padStart(4, "0")}›`;
@@ -83,7 +83,7 @@ export function visible(text: string): string {
 /** Escapes invisible characters in user-supplied text, puts it on one line, and truncates it. */
 export function oneLine(text: string, charactersMax = 300): string {
   const beginning = text.slice(0, charactersMax).replace(/[\ud800-\udbff]$/, "");
-  return visible(beginning).replaceAll(/\s+/g, " ");
+  return escapeInvisible(beginning).replaceAll(/\s+/g, " ");
 }
 
 interface Names {
@@ -110,9 +110,9 @@ export function fitTarget({ service, key, handler }: Names, charactersMax: numbe
     rest -= part.length - (parts[index]?.length ?? 0);
   };
   shorten(0, withoutPackage);
-  shorten(1, bothEnds);
-  shorten(0, bothEnds);
-  shorten(2, bothEnds);
+  shorten(1, truncateMiddle);
+  shorten(0, truncateMiddle);
+  shorten(2, truncateMiddle);
   const [shortService = "", shortKey = "", shortHandler = ""] = parts;
   const isKeyed = typeof key === "string";
   return { service: shortService, key: isKeyed ? shortKey : null, handler: shortHandler };
@@ -124,7 +124,7 @@ function withoutPackage(name: string): string {
 }
 
 /** Replaces the middle of `text` with an ellipsis if it is longer than `length`. */
-export function bothEnds(text: string, length: number): string {
+export function truncateMiddle(text: string, length: number): string {
   if (text.length <= length) return text;
   const end = Math.floor((length - 1) / 2);
   // Do not split a surrogate pair.

@@ -4,7 +4,7 @@
  * Either text for the form, or bytes that are sent unchanged. If both are undefined, the input is
  * unknown.
  */
-export interface Input {
+export interface EditableInput {
   readonly text?: string | undefined;
   readonly bytes?: Uint8Array | undefined;
 }
@@ -17,7 +17,7 @@ const PIECE_BYTES = 32_768;
  * Returns the input as editable text if it is JSON that fits in a text field, and as bytes
  * otherwise.
  */
-export function readInput(bytes: Uint8Array): Input {
+export function readInput(bytes: Uint8Array): EditableInput {
   if (bytes.length > EDITED_BYTES_MAX) return { bytes };
   try {
     const text = new TextDecoder("utf-8", { fatal: true }).decode(bytes);

@@ -4,23 +4,23 @@
  */
 import type { Step } from "./step.ts";
 
-export const LANES = 6;
+export const STRIP_ROWS = 6;
 
 interface Spot {
   readonly atMs: number;
-  readonly lane: number;
+  readonly row: number;
   /** The maximum distance from a step that still counts as a hit. */
   readonly reachMs: number;
 }
 
 /** Returns the step that is drawn at a point, or else the step that is closest in time. */
-export function stepAt(steps: readonly Step[], { atMs, lane, reachMs }: Spot): Step | undefined {
-  const inLane = closest(
-    steps.filter((_, index) => index % LANES === lane),
+export function stepAt(steps: readonly Step[], { atMs, row, reachMs }: Spot): Step | undefined {
+  const inRow = closest(
+    steps.filter((_, index) => index % STRIP_ROWS === row),
     atMs,
   );
-  const isHit = inLane !== undefined && distance(inLane, atMs) <= reachMs;
-  return isHit ? inLane : closest(steps, atMs);
+  const isHit = inRow !== undefined && distance(inRow, atMs) <= reachMs;
+  return isHit ? inRow : closest(steps, atMs);
 }
 
 /** Returns the step closest to `atMs`. The last step wins a tie, because it is drawn on top. */

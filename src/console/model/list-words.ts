@@ -32,7 +32,7 @@ const typedTimes = new Map<string, string>();
  * Normalizes a filter so that it means the same in a link tomorrow, and on the command line. Times
  * become absolute, and bare text becomes `contains:`, which also searches inputs and results.
  */
-export function settleWords(filter: string, nowMs: number): string {
+export function normalizeFilter(filter: string, nowMs: number): string {
   const settled = wordsOf(filter).map(({ text, term }) => {
     if (term?.field === "text" && !/^-?text:/i.test(text))
       return text.replace(/^-?/, "$&contains:");
@@ -58,7 +58,7 @@ export function asTyped(filter: string): string {
 }
 
 /** Returns the search patterns to highlight in rows. */
-export function searchedIn(words: readonly ListWord[]): readonly TextPattern[] {
+export function searchPatternsOf(words: readonly ListWord[]): readonly TextPattern[] {
   return words.flatMap(({ term }) => {
     if (term === undefined || term.isNot) return [];
     const { field } = term;

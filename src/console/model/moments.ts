@@ -31,7 +31,7 @@ export function stepAsOf(step: Step, atMs: number): Step {
 }
 
 /** A state entry as it was at an earlier time. */
-export interface ValueThen extends Omit<PastValue, "source"> {
+export interface StateValueAsOf extends Omit<PastValue, "source"> {
   /** `written` means that the value was written while the run was in progress. */
   readonly source: PastValue["source"] | "written";
   /** The value at the end of the run, if the entry is written after the chosen time. */
@@ -42,8 +42,11 @@ export interface ValueThen extends Omit<PastValue, "source"> {
  * Returns the state as it was at `atMs`. Omits entries that have no value, either then or at the
  * end of the run.
  */
-export function stateAsOf({ before, changes }: StateHistory, atMs: number): readonly ValueThen[] {
-  const values = new Map<string, ValueThen>(before.map((each) => [each.name, each]));
+export function stateAsOf(
+  { before, changes }: StateHistory,
+  atMs: number,
+): readonly StateValueAsOf[] {
+  const values = new Map<string, StateValueAsOf>(before.map((each) => [each.name, each]));
   for (const { name: changed, value, at, invocation } of changes) {
     const isPast = Date.parse(at) <= atMs;
     for (const name of changed === null ? values.keys() : [changed]) {

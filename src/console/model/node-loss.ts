@@ -3,7 +3,7 @@
 import { plural } from "#base/plural";
 
 /** The leader and replicas of a partition. */
-export interface Group {
+export interface PartitionReplicas {
   readonly partitionId: number;
   readonly leaderNode?: number | undefined;
   readonly replicas: readonly { readonly nodeId: number }[];
@@ -20,7 +20,10 @@ export interface NodeLoss {
   readonly stopped: number;
 }
 
-export function lossOf(nodeIds: readonly number[], partitions: readonly Group[]): NodeLoss {
+export function lossOf(
+  nodeIds: readonly number[],
+  partitions: readonly PartitionReplicas[],
+): NodeLoss {
   let moving = 0;
   let stopped = 0;
   for (const { replicas, members, leaderNode } of partitions) {

@@ -2,7 +2,7 @@ import type { ListedInvocation } from "#core/api-types/lists";
 import { shortId } from "./format.ts";
 
 /** A JSON value and its property name. The name is empty if the value has none. */
-export interface Pair {
+export interface PayloadPair {
   readonly name: string;
   readonly value: string;
 }
@@ -14,9 +14,9 @@ const TOKEN = /"((?:\\.|[^"\\])*)"?(\s*:)?|\[\s*\]|\{\s*\}|[^\s"{}[\],:]+/g;
  * `{"order":{"id":7},"it` begins with the pair `order id` and `7`. Text that is not JSON stays
  * unchanged.
  */
-export function pairsOf(text: string): readonly Pair[] {
+export function pairsOf(text: string): readonly PayloadPair[] {
   if (!/^(?:[{["]|…"[\w -]+"\s*:)/.test(text)) return [{ name: "", value: text }];
-  const pairs: Pair[] = [];
+  const pairs: PayloadPair[] = [];
   let names: string[] = [];
   for (const [token, inner, colon] of text.replace(/^…/, "").matchAll(TOKEN)) {
     const value = inner?.replace(/\\(["\\/])/g, "$1") ?? token;

@@ -4,7 +4,7 @@ import { layOutJson, readJsonText } from "#base/json-text";
 import { encodeSegment, isSegment } from "#base/url-path";
 import type { TargetView } from "#core/api-types/views";
 
-export interface Call extends TargetView {
+export interface PrintableCall extends TargetView {
   /** Address of the ingress. */
   readonly ingress: string;
   /**
@@ -16,7 +16,7 @@ export interface Call extends TargetView {
   readonly file: string;
 }
 
-export function printCurl(call: Call): string {
+export function printCurl(call: PrintableCall): string {
   const { ingress, service, key, handler, scope, input, file } = call;
   const prefix = scope === null ? [] : ["restate", "scope", scope, "call"];
   const path = [...prefix, service, ...(key === null ? [] : [key]), handler];
@@ -31,7 +31,7 @@ export function printCurl(call: Call): string {
   return `curl ${url} ${type} ${data}`;
 }
 
-export function printTypeScript(call: Call): string {
+export function printTypeScript(call: PrintableCall): string {
   const { ingress, service, key, handler, scope, input, file } = call;
   const json = input === "" ? "undefined" : jsonOf(input);
   const isFile = json === undefined;

@@ -6,7 +6,7 @@ import type { Payload, Step } from "./step.ts";
 const encoder = new TextEncoder();
 
 export function readSteps(columns: StepColumns): readonly Step[] {
-  const { index: places, kind: kinds, name: names, start_ms, took_ms } = columns;
+  const { index: indexes, kind: kinds, name: names, start_ms, took_ms } = columns;
   const epochMs = Date.parse(columns.epoch);
   const failures = new Map(columns.failures.map((each) => [each.row, each]));
   const called = new Map(columns.called.map((each) => [each.row, each]));
@@ -16,7 +16,7 @@ export function readSteps(columns: StepColumns): readonly Step[] {
     const endedMs = (start_ms[row - 1] ?? Infinity) + (took_ms[row - 1] ?? 0);
     return Math.min(endedMs, start_ms[row] ?? 0);
   };
-  return places.map((index, row): Step => {
+  return indexes.map((index, row): Step => {
     const kind = kinds[row] ?? "other";
     const { word = kind, waits = false } = traitsOfStepKind(kind);
     const link = called.get(row);

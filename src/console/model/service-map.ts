@@ -54,25 +54,25 @@ export function layOutMap(
   return nodes;
 }
 
-export type Spot = Omit<MapNode, "id">;
+export type MapPosition = Omit<MapNode, "id">;
 
 /**
  * Returns the points at which the line from a caller to a service crosses each column. The line
  * passes beside boxes, not behind them.
  */
-export function wayBetween(
-  from: Spot,
-  to: Spot,
-  nodes: ReadonlyMap<string, Spot>,
-): readonly Spot[] {
+export function waypointsBetween(
+  from: MapPosition,
+  to: MapPosition,
+  nodes: ReadonlyMap<string, MapPosition>,
+): readonly MapPosition[] {
   const columns = Map.groupBy(nodes.values(), ({ column }) => column);
-  const room = 0.5 / Math.max(3, ...[...columns.values()].map(({ length }) => length));
+  const clearance = 0.5 / Math.max(3, ...[...columns.values()].map(({ length }) => length));
   const way = [from];
   for (let column = from.column + 1; column < to.column; column++) {
     const { height: last } = way.at(-1) ?? from;
     const straight = last + (to.height - last) / (to.column - column + 1);
-    const box = columns.get(column)?.find(({ height }) => Math.abs(height - straight) < room);
-    const beside = box && box.height + (straight > box.height ? room : -room);
+    const box = columns.get(column)?.find(({ height }) => Math.abs(height - straight) < clearance);
+    const beside = box && box.height + (straight > box.height ? clearance : -clearance);
     way.push({ column, height: beside ?? straight });
   }
   return [...way, to];

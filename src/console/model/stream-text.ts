@@ -1,8 +1,8 @@
 /** Keeps the latest messages of a stream for display, and marks those that a reset discarded. */
 import type { StreamMessagePage } from "#core/api-types/streams";
-import { bothEnds, visible } from "./format.ts";
+import { escapeInvisible, truncateMiddle } from "./format.ts";
 
-export interface Piece {
+export interface StreamPiece {
   /** The message as it was written to the stream. */
   readonly raw: string;
   /** The readable text: the message itself if it is a string, or its `delta` or `text` property. */
@@ -11,7 +11,7 @@ export interface Piece {
 }
 
 export interface StreamText {
-  readonly pieces: readonly Piece[];
+  readonly pieces: readonly StreamPiece[];
   /** Whether earlier messages are left out. */
   readonly isCut: boolean;
   readonly page: Omit<StreamMessagePage, "messages">;
@@ -28,7 +28,7 @@ export function withPage(
   const pieces = [...(known?.pieces ?? [])];
   for (const { base64, text = `base64:${base64}`, drop } of messages.slice(-PIECES_MAX)) {
     for (let at = Math.max(0, pieces.length - (drop ?? 0)); at < pieces.length; at++) {
-      pieces[at] = { ...(pieces[at] as Piece), is: "discarded" };
+      pieces[at] = { ...(pieces[at] as StreamPiece), is: "discarded" };
     }
     const words = page.is_json ? wordsOf(text) : base64 ? undefined : text;
     const is = drop === undefined ? undefined : "reset";
@@ -38,9 +38,9 @@ export function withPage(
       is,
     });
   }
-  let [from, room] = [pieces.length, CHARACTERS_MAX];
-  while (from > 0 && room > 0 && pieces.length - from < PIECES_MAX) {
-    room -= pieces[--from]?.raw.length ?? 0;
+  let [from, charactersLeft] = [pieces.length, CHARACTERS_MAX];
+  while (from > 0 && charactersLeft > 0 && pieces.length - from < PIECES_MAX) {
+    charactersLeft -= pieces[--from]?.raw.length ?? 0;
   }
   const isCut = from > 0 || messages.length > PIECES_MAX || (known?.isCut ?? !page.is_first);
   return { pieces: pieces.slice(from), isCut, page };
@@ -51,7 +51,7 @@ export function withPage(
  * string in memory.
  */
 function shown(text: string): string {
-  return structuredClone(visible(bothEnds(text, PIECE_CHARACTERS_MAX)));
+  return structuredClone(escapeInvisible(truncateMiddle(text, PIECE_CHARACTERS_MAX)));
 }
 
 function wordsOf(json: string): string | undefined {

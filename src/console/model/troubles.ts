@@ -8,35 +8,35 @@ import type { FailingSchedule, RecentChange } from "#core/api-types/overview";
 import { counted, formatCount } from "./format.ts";
 
 /** A problem listed on the start page. */
-export type Trouble = ProblemCause | FailingSchedule;
+export type HealthIssue = ProblemCause | FailingSchedule;
 
 /** A change counts as "just before" a problem if it happened at most this long before. */
 const BEFORE_MS = 60 * 60_000;
 /** A queue younger than this indicates a busy key, not a blocked one. */
 const QUEUED_MS_MIN = 10_000;
 
-export function isCause(trouble: Trouble): trouble is ProblemCause {
-  return "state" in trouble;
+export function isCause(issue: HealthIssue): issue is ProblemCause {
+  return "state" in issue;
 }
 
 /**
  * Whether a problem is marked as known or has ended. It then stays in the list, but is no longer
  * highlighted.
  */
-export function isQuiet(trouble: Trouble): boolean {
-  return trouble.known !== undefined || (isCause(trouble) && trouble.trend === "over");
+export function isQuiet(issue: HealthIssue): boolean {
+  return issue.known !== undefined || (isCause(issue) && issue.trend === "over");
 }
 
 /** Returns the problems, the most urgent first. Failing schedules rank above failed runs. */
-export function listTroubles(
+export function listIssues(
   { causes, as_of }: Pick<Summary, "causes" | "as_of">,
   schedules: readonly FailingSchedule[],
-): readonly Trouble[] {
+): readonly HealthIssue[] {
   const lasting = causes.filter(
     ({ state, since }) =>
       state !== "queued" || Date.parse(as_of) - Date.parse(since) > QUEUED_MS_MIN,
   );
-  const rankOf = (each: Trouble) =>
+  const rankOf = (each: HealthIssue) =>
     isQuiet(each) ? 3 : isCause(each) ? 2 * Number(each.state === "failed") : 1;
   return [...lasting, ...schedules].sort((left, right) => rankOf(left) - rankOf(right));
 }
@@ -62,16 +62,16 @@ export function headlineOf(
     indexing,
     sentence,
   }: Pick<Summary, "counts" | "ended" | "indexing" | "sentence">,
-  troubles: readonly Trouble[],
+  issues: readonly HealthIssue[],
   isRestWell = true,
 ): Headline {
-  const loud = troubles.filter((each) => !isQuiet(each));
+  const loud = issues.filter((each) => !isQuiet(each));
   const of = (state: string) =>
     loud.filter(isCause).filter((cause) => (cause.stalled ? "stalled" : cause.state) === state);
   const total = (state: string) => sum(of(state).map(({ count }) => count));
   // If any failures are active, include causes that have ended too, so that the count matches the
   // chart.
-  const unknown = troubles.filter(isCause).filter((each) => each.state === "failed" && !each.known);
+  const unknown = issues.filter(isCause).filter((each) => each.state === "failed" && !each.known);
   const failed = of("failed").length === 0 ? 0 : sum(unknown.flatMap(({ history }) => history));
   const keys = of("queued").length;
   const reasons = of("failing").length;
@@ -108,7 +108,7 @@ export function headlineOf(
     phrase(running, "is running", "are running"),
     phrase(scheduled, "starts later", "start later"),
   ].filter(Boolean);
-  const known = troubles.filter((each) => each.known !== undefined).length;
+  const known = issues.filter((each) => each.known !== undefined).length;
   const [first, second, ...more] = clauses;
   const lead = [
     ...more.map(({ text }) => `${text}.`),
@@ -151,7 +151,7 @@ export function sum(counts: readonly number[]): number {
  * precedence.
  */
 export function changeBefore(
-  { since, service }: Pick<Trouble, "since" | "service">,
+  { since, service }: Pick<HealthIssue, "since" | "service">,
   changes: readonly RecentChange[],
 ): RecentChange | undefined {
   const before = changes.filter(({ at }) => {

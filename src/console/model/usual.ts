@@ -18,7 +18,7 @@ export function wordsOf({ kind, name }: Pick<UsualStep, "kind" | "name">): [stri
   return [traitsOfStepKind(kind).word ?? kind, name || (kind === "signal" ? "awakeable" : "")];
 }
 
-export function findUsual(usual: HandlerSteps | null | undefined, step: Step | undefined) {
+export function findUsualStep(usual: HandlerSteps | null | undefined, step: Step | undefined) {
   if (!usual || step === undefined) return undefined;
   const { kind, called } = step;
   const isAwakeable = kind === "signal" && step.name.startsWith("sign_");

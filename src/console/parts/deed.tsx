@@ -1,9 +1,9 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { takeFocus } from "../frame/focus.ts";
-import { Refused } from "./refused.tsx";
+import { ActionError } from "./refused.tsx";
 
-interface DeedProps {
+interface ActionButtonProps {
   /** The button's label, such as `Cancel`. */
   readonly name: string;
   /**
@@ -18,7 +18,7 @@ interface DeedProps {
 }
 
 /** A button that runs an action, and shows the error if it fails. */
-export function Deed({ name, warning, obstacle, isGrave, run }: DeedProps) {
+export function ActionButton({ name, warning, obstacle, isGrave, run }: ActionButtonProps) {
   const state = useSignal<"idle" | "asks" | "runs">("idle");
   const problem = useSignal<unknown>(undefined);
   const go = async (): Promise<void> => {
@@ -74,7 +74,7 @@ export function Deed({ name, warning, obstacle, isGrave, run }: DeedProps) {
         {name}
         {warning !== undefined && "…"}
       </button>
-      <Refused why={problem.value} />
+      <ActionError why={problem.value} />
     </span>
   );
 }

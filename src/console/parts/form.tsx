@@ -1,6 +1,6 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { Refused } from "./refused.tsx";
+import { ActionError } from "./refused.tsx";
 
 interface FormProps {
   readonly class?: string;
@@ -57,7 +57,7 @@ export function Form(props: FormProps) {
           {action}
         </button>
         {others}
-        <Refused why={problem.value} />
+        <ActionError why={problem.value} />
       </div>
     </form>
   );

@@ -25,14 +25,14 @@ const SHAPES: Readonly<Record<string, readonly string[]>> = {
 
 const SAME: Readonly<Record<string, string>> = { scheduled: "waiting", killed: "cancelled" };
 
-interface MarkProps {
+interface StateIconProps {
   readonly state: string;
   /** The label for screen readers. Defaults to the state. */
   readonly label?: string;
 }
 
 /** The icon of a state, with a label for screen readers. */
-export function Mark({ state, label = state }: MarkProps) {
+export function StateIcon({ state, label = state }: StateIconProps) {
   const paths = SHAPES[state] ?? SHAPES[SAME[state] ?? "waiting"] ?? [];
   return (
     <svg class={`mark mark-${state}`} viewBox="0 0 16 16" role="img" aria-label={label}>

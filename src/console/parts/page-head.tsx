@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import type { Sentence } from "../model/sentence.ts";
-import { Spoken } from "./sentence.tsx";
+import { ScreenReaderStatus } from "./sentence.tsx";
 
 interface PageHeadProps extends Sentence {
   /** The grey line below the sentence. */
@@ -19,21 +19,21 @@ export function PageHead({ strong, rest, tone, lead, children }: PageHeadProps) 
           {rest}
         </h1>
         {lead !== undefined && <p class="lead users">{lead}</p>}
-        <Spoken text={strong} />
+        <ScreenReaderStatus text={strong} />
       </div>
       {children !== undefined && <div class="buttons">{children}</div>}
     </header>
   );
 }
 
-interface TeachProps {
+interface EmptyStateProps {
   readonly children: ComponentChildren;
   /** A command that creates the first item. */
   readonly command: string;
 }
 
 /** Replaces an empty list: explains what the list is for, and how to add the first item. */
-export function Teach({ children, command }: TeachProps) {
+export function EmptyState({ children, command }: EmptyStateProps) {
   return (
     <div class="sheet teach">
       <p>{children}</p>

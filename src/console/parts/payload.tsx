@@ -1,8 +1,8 @@
 import { useSignal } from "@preact/signals";
 import { isJson, splitList, splitObject } from "#base/json-text";
 import { copyText } from "../frame/copy.ts";
-import { flip } from "../frame/flip.ts";
-import { formatBytes, visible } from "../model/format.ts";
+import { toggle } from "../frame/flip.ts";
+import { escapeInvisible, formatBytes } from "../model/format.ts";
 import type { Payload } from "../model/step.ts";
 
 /** Longer payloads are shown as text, not as a tree. */
@@ -37,7 +37,7 @@ export function PayloadView({ payload, file }: PayloadViewProps) {
           <Value json={text.trim()} depth={0} />
         </div>
       ) : (
-        <pre class="users">{visible(text)}</pre>
+        <pre class="users">{escapeInvisible(text)}</pre>
       )}
       <p class="buttons small soft">
         {sizeOf(byteCount)}
@@ -51,7 +51,7 @@ export function PayloadView({ payload, file }: PayloadViewProps) {
           </a>
         )}
         {isTree && (
-          <button type="button" class="plain" onClick={() => flip(asText)}>
+          <button type="button" class="plain" onClick={() => toggle(asText)}>
             {asText.value ? "As a tree" : "As it is"}
           </button>
         )}
@@ -76,7 +76,7 @@ function Value({ json, depth }: { readonly json: string; readonly depth: number 
   if (!isList && !json.startsWith("{")) {
     const value: unknown = JSON.parse(json);
     const shown = typeof value === "string" ? JSON.stringify(value) : json;
-    return <span class={typeof value}>{visible(shown)}</span>;
+    return <span class={typeof value}>{escapeInvisible(shown)}</span>;
   }
   const entries = isList
     ? splitList(json).map((item, at) => [String(at), item] as const)
@@ -85,7 +85,7 @@ function Value({ json, depth }: { readonly json: string; readonly depth: number 
   if (entries.length === 0) return <>{`${open}${close}`}</>;
   const print = ([name, inner]: readonly [string, string]) => (
     <>
-      {!isList && <span class="name">{visible(name)}: </span>}
+      {!isList && <span class="name">{escapeInvisible(name)}: </span>}
       <Value json={inner} depth={depth + 1} />
     </>
   );

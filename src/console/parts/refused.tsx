@@ -1,7 +1,7 @@
 /**
  * Shows the error of an action: the server's refusal, or the reason why the request was not sent.
  */
-export function Refused({ why }: { readonly why: unknown }) {
+export function ActionError({ why }: { readonly why: unknown }) {
   if (why === undefined) return null;
   const { message } = why as Error;
   return (

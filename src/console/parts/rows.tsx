@@ -1,7 +1,7 @@
 import { batch, useComputed, useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
-import { useKeys } from "../frame/keys.ts";
+import { useShortcuts } from "../frame/keys.ts";
 import { useSize } from "./size.ts";
 
 /**
@@ -14,7 +14,7 @@ const HEAD = 26;
 /** The minimum height of the list in pixels, unless its rows need less. */
 const HEIGHT_MIN = 60;
 
-export interface RowsProps<T> {
+export interface VirtualRowsProps<T> {
   /** The name of the list for screen readers. */
   readonly label: string;
   readonly rows: readonly T[];
@@ -37,30 +37,30 @@ export interface RowsProps<T> {
 }
 
 /** A virtualized table of any length: it renders only the visible rows. */
-export function Rows<T>(props: RowsProps<T>) {
+export function VirtualRows<T>(props: VirtualRowsProps<T>) {
   const { label, rows, height, head, chosen, choose, open, onShown, row } = props;
   const { headHeight = HEAD } = props;
   const count = rows.length;
   const at = (index: number): T => rows[index] as T;
   const top = useSignal(0);
-  const room = useSignal(600);
+  const viewportHeight = useSignal(600);
   const box = useSize(({ clientHeight }) => {
-    room.value = clientHeight;
+    viewportHeight.value = clientHeight;
   });
   const from = useComputed(() => Math.max(0, Math.floor(top.value / height) - BEYOND));
-  const shown = Math.min(RECYCLED, Math.ceil(room.value / height) + 2 * BEYOND);
+  const shown = Math.min(RECYCLED, Math.ceil(viewportHeight.value / height) + 2 * BEYOND);
   const to = Math.min(count, from.value + shown);
   const seen = useRef("");
   /** Reports the visible range, in the same render batch that draws the new rows. */
-  const tell = (scrolled: number): void => {
+  const reportVisible = (scrolled: number): void => {
     const first = Math.min(Math.max(0, count - 1), Math.floor(scrolled / height));
-    const past = Math.min(count, first + Math.ceil(room.peek() / height));
+    const past = Math.min(count, first + Math.ceil(viewportHeight.peek() / height));
     if (seen.current === `${first} ${past}`) return;
     seen.current = `${first} ${past}`;
     onShown?.(first, past);
   };
-  const roomNow = room.value;
-  useLayoutEffect(() => tell(top.peek()), [count, roomNow]);
+  const currentHeight = viewportHeight.value;
+  useLayoutEffect(() => reportVisible(top.peek()), [count, currentHeight]);
   useEffect(() => {
     const element = box.current;
     if (element === null || chosen < 0) return;
@@ -69,7 +69,7 @@ export function Rows<T>(props: RowsProps<T>) {
     const bottom = above + height + (head === undefined ? 0 : headHeight) - element.clientHeight;
     if (bottom > element.scrollTop) element.scrollTop = bottom;
   }, [chosen]);
-  useRowKeys(props, Math.max(1, Math.floor(room.value / height) - 2));
+  useRowKeys(props, Math.max(1, Math.floor(viewportHeight.value / height) - 2));
   const whole = count * height + (head === undefined ? 2 : headHeight + 2);
   return (
     <div
@@ -88,7 +88,7 @@ export function Rows<T>(props: RowsProps<T>) {
         const { scrollTop } = event.currentTarget;
         batch(() => {
           top.value = scrollTop;
-          tell(scrollTop);
+          reportVisible(scrollTop);
         });
       }}
     >
@@ -121,14 +121,14 @@ export function Rows<T>(props: RowsProps<T>) {
 }
 
 /** @param page the number of rows that PageUp and PageDown move by */
-function useRowKeys<T>({ rows, chosen, choose, open }: RowsProps<T>, page: number): void {
+function useRowKeys<T>({ rows, chosen, choose, open }: VirtualRowsProps<T>, page: number): void {
   const count = rows.length;
   const at = (index: number): T => rows[index] as T;
   const move = (by: number) => () => {
     const index = Math.min(count - 1, Math.max(0, chosen + by));
     if (count > 0) choose(at(index), index);
   };
-  useKeys([
+  useShortcuts([
     { key: "j", or: "ArrowDown", does: "next row", run: move(1) },
     { key: "k", or: "ArrowUp", does: "row before", run: move(-1) },
     { key: "PageDown", does: "a page down", run: move(page) },

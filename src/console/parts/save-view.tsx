@@ -1,10 +1,10 @@
 import { useSignal } from "@preact/signals";
-import { Refusal } from "../api/client.ts";
+import { ApiRefusal } from "../api/client.ts";
 import { saveView } from "../api/views.ts";
 import { copyText } from "../frame/copy.ts";
-import { useKeys } from "../frame/keys.ts";
-import { place, to } from "../frame/place.ts";
-import { visible } from "../model/format.ts";
+import { useShortcuts } from "../frame/keys.ts";
+import { currentView, linkTo } from "../frame/place.ts";
+import { escapeInvisible } from "../model/format.ts";
 import { Form } from "./form.tsx";
 
 const CONFLICT = 409;
@@ -13,7 +13,7 @@ const PASSING = ["at", "operation"];
 
 /** Returns the permanent URL of a saved view, which stays valid if the view is replaced. */
 export function addressOfView(name: string): string {
-  return location.origin + to(["views", name]);
+  return location.origin + linkTo(["views", name]);
 }
 
 interface SaveViewProps {
@@ -27,7 +27,7 @@ export function SaveView({ changes }: SaveViewProps) {
   const open = (): void => {
     isOpen.value = true;
   };
-  useKeys([{ key: "S", does: "save this view for everyone", run: open }]);
+  useShortcuts([{ key: "S", does: "save this view for everyone", run: open }]);
   return (
     <>
       <button type="button" title="Save this view for everyone: S" onClick={open}>
@@ -61,7 +61,7 @@ function Saving({ changes }: SaveViewProps) {
   if (saved.value !== undefined) {
     return (
       <>
-        <h2 class="users">Saved “{visible(saved.value)}” for everyone</h2>
+        <h2 class="users">Saved “{escapeInvisible(saved.value)}” for everyone</h2>
         <p class="soft">
           Colleagues find it with <kbd>/</kbd>, or by this link:
         </p>
@@ -81,7 +81,7 @@ function Saving({ changes }: SaveViewProps) {
       replace: name === taken.value,
     };
     await saveView(name, view).catch((error: unknown) => {
-      const isTaken = error instanceof Refusal && error.status === CONFLICT;
+      const isTaken = error instanceof ApiRefusal && error.status === CONFLICT;
       if (isTaken && error.message.includes(name)) taken.value = name;
       throw error;
     });
@@ -125,7 +125,7 @@ export function CopyLink({ name, isFirst }: { readonly name: string; readonly is
 }
 
 function presentLink(changes: SaveViewProps["changes"]): string {
-  const { path, query } = place.peek();
+  const { path, query } = currentView.peek();
   const kept = [...query].filter(([name]) => !PASSING.includes(name));
-  return to(path, { ...Object.fromEntries(kept), ...changes }).slice(to([]).length);
+  return linkTo(path, { ...Object.fromEntries(kept), ...changes }).slice(linkTo([]).length);
 }

@@ -1,8 +1,8 @@
 import { useEffect, useRef } from "preact/hooks";
 import type { SentencePart } from "#core/api-types/views";
-import { SILENCE } from "../api/client.ts";
-import { silentSince } from "../frame/connection.ts";
-import { to } from "../frame/place.ts";
+import { NO_RESPONSE_MESSAGE } from "../api/client.ts";
+import { unreachableSince } from "../frame/connection.ts";
+import { linkTo } from "../frame/place.ts";
 import { formatAge, oneLine, shortenIds } from "../model/format.ts";
 import type { Sentence } from "../model/sentence.ts";
 import { now } from "./time.tsx";
@@ -15,7 +15,7 @@ export function SentenceLine({ strong, rest, tone }: Sentence) {
         <strong class={`users tone-${tone}`}>{strong}</strong>
         <span class="users">{rest}</span>
       </p>
-      <Spoken text={strong} />
+      <ScreenReaderStatus text={strong} />
     </>
   );
 }
@@ -35,7 +35,7 @@ export function SentenceParts({ parts, tone }: PartsProps) {
           <Part key={index} part={part} tone={tone} />
         ))}
       </p>
-      <Spoken text={strong} />
+      <ScreenReaderStatus text={strong} />
     </>
   );
 }
@@ -51,10 +51,10 @@ function Part({ part, tone }: { readonly part: SentencePart } & Pick<PartsProps,
       </span>
     );
   }
-  if (is === "invocation") return <a href={to(["invocations", id ?? ""])}>{oneLine(text)}</a>;
+  if (is === "invocation") return <a href={linkTo(["invocations", id ?? ""])}>{oneLine(text)}</a>;
   if (is === "stream")
     return (
-      <a class="users" href={to(["streams", id ?? ""])}>
+      <a class="users" href={linkTo(["streams", id ?? ""])}>
         {oneLine(text)}
       </a>
     );
@@ -66,7 +66,7 @@ function Part({ part, tone }: { readonly part: SentencePart } & Pick<PartsProps,
 const ANNOUNCE_MS = 10_000;
 
 /** Announces a text to screen readers once it has been stable for a while. */
-export function Spoken({ text }: { readonly text: string }) {
+export function ScreenReaderStatus({ text }: { readonly text: string }) {
   const spoken = useRef<HTMLParagraphElement>(null);
   useEffect(() => {
     const timer = setTimeout(() => {
@@ -77,7 +77,7 @@ export function Spoken({ text }: { readonly text: string }) {
   return <p class="hidden" role="status" ref={spoken} />;
 }
 
-interface ProblemProps {
+interface LoadStatusProps {
   readonly problem: string | undefined;
   /** Names the data being loaded. Set this while there is nothing to show yet. */
   readonly waitsFor?: string;
@@ -86,9 +86,9 @@ interface ProblemProps {
 }
 
 /** Shows the error of a request, or a loading notice. */
-export function Problem({ problem, waitsFor, isPage }: ProblemProps) {
+export function LoadStatus({ problem, waitsFor, isPage }: LoadStatusProps) {
   // The console already shows a lost connection at the top of the page.
-  const isSaid = problem === SILENCE && silentSince.value !== undefined;
+  const isSaid = problem === NO_RESPONSE_MESSAGE && unreachableSince.value !== undefined;
   if (problem !== undefined && !isSaid) {
     return (
       <p class="notice bad users" role="alert">

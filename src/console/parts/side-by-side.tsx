@@ -1,5 +1,5 @@
 import { compareLines } from "../model/changed-lines.ts";
-import { visible } from "../model/format.ts";
+import { escapeInvisible } from "../model/format.ts";
 
 interface SideBySideProps {
   readonly old: string;
@@ -33,5 +33,5 @@ export function SideBySide({ old, next, titles }: SideBySideProps) {
 }
 
 function joined(lines: readonly string[]): string {
-  return lines.map((line) => `${visible(line)}\n`).join("");
+  return lines.map((line) => `${escapeInvisible(line)}\n`).join("");
 }

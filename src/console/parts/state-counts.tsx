@@ -1,8 +1,8 @@
 import type { StateCounts } from "#core/api-types/lists";
 import { STATES } from "#core/filter-words/index";
-import { to } from "../frame/place.ts";
+import { linkTo } from "../frame/place.ts";
 import { formatCount } from "../model/format.ts";
-import { Mark } from "./mark.tsx";
+import { StateIcon } from "./mark.tsx";
 
 interface StateCountListProps {
   readonly counts: StateCounts;
@@ -15,8 +15,8 @@ export function StateCountList({ counts, words }: StateCountListProps) {
   return (
     <span class="counts">
       {STATES.filter((state) => (counts[state] ?? 0) > 0).map((state) => (
-        <a key={state} href={to(["invocations"], { show: `${state} ${words}`.trim() })}>
-          <Mark state={state} /> {formatCount(counts[state] ?? 0)} {state}
+        <a key={state} href={linkTo(["invocations"], { show: `${state} ${words}`.trim() })}>
+          <StateIcon state={state} /> {formatCount(counts[state] ?? 0)} {state}
         </a>
       ))}
     </span>

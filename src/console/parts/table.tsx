@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import { useKeys } from "../frame/keys.ts";
+import { useShortcuts } from "../frame/keys.ts";
 
 /**
  * A table column: its title, a function that renders a cell, and CSS classes such as `number`,
@@ -33,7 +33,7 @@ export function Table<T>({ label, rows, columns, keyOf, stateOf, chosen, choose 
     { key: "j", or: "ArrowDown", does: "next row", run: move(1) },
     { key: "k", or: "ArrowUp", does: "row before", run: move(-1) },
   ];
-  useKeys(choose === undefined ? [] : keys);
+  useShortcuts(choose === undefined ? [] : keys);
   return (
     <div class="sheet listing">
       <table aria-label={label}>
@@ -67,7 +67,7 @@ export function Table<T>({ label, rows, columns, keyOf, stateOf, chosen, choose 
   );
 }
 
-interface MeterProps {
+interface GaugeProps {
   readonly value: number;
   readonly of: number;
   readonly state: string;
@@ -75,7 +75,7 @@ interface MeterProps {
 }
 
 /** A gauge: a bar in the colour of a state, followed by its value. */
-export function Meter({ value, of, state, children }: MeterProps) {
+export function Gauge({ value, of, state, children }: GaugeProps) {
   const width = `${value === 0 ? 0 : Math.min(100, Math.max(4, (100 * value) / of))}%`;
   return (
     <span class="gauge" data-state={state}>

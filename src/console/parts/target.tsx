@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import { fitTarget, visible } from "../model/format.ts";
+import { escapeInvisible, fitTarget } from "../model/format.ts";
 import { printTarget } from "../model/read-steps.ts";
 import { isNarrow } from "./screen.ts";
 
@@ -12,21 +12,25 @@ interface TargetProps {
     readonly state?: string | null;
   };
   /** The maximum length of the target, in characters. */
-  readonly room?: number;
+  readonly charactersMax?: number;
   /** Renders the key, for example with search matches highlighted. */
   readonly write?: (text: string) => ComponentChildren;
 }
 
 /** The maximum length of a target in the first column of a list, in characters. */
-export const ROOM = 34;
-const ROOM_NARROW = 26;
+export const TARGET_CHARACTERS = 34;
+const TARGET_CHARACTERS_NARROW = 26;
 
 /**
  * Shows the service, key and handler of a call. They are struck through if the run was cancelled or
  * killed.
  */
-export function Target({ of, write, room = isNarrow.value ? ROOM_NARROW : ROOM }: TargetProps) {
-  const { service, key, handler } = fitTarget(of, room);
+export function Target({
+  of,
+  write,
+  charactersMax = isNarrow.value ? TARGET_CHARACTERS_NARROW : TARGET_CHARACTERS,
+}: TargetProps) {
+  const { service, key, handler } = fitTarget(of, charactersMax);
   const isGone = of.state === "cancelled" || of.state === "killed";
   const isShort = service !== of.service || key !== (of.key ?? null) || handler !== of.handler;
   return (
@@ -34,7 +38,9 @@ export function Target({ of, write, room = isNarrow.value ? ROOM_NARROW : ROOM }
       class={`target users ${isGone ? "gone" : ""}`}
       title={
         isShort
-          ? visible(printTarget({ service: of.service, key: of.key ?? null, handler: of.handler }))
+          ? escapeInvisible(
+              printTarget({ service: of.service, key: of.key ?? null, handler: of.handler }),
+            )
           : undefined
       }
     >

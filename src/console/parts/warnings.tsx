@@ -1,4 +1,4 @@
-import { visible } from "../model/format.ts";
+import { escapeInvisible } from "../model/format.ts";
 
 /**
  * Shows the server's warnings about metadata and rules. They are escaped, because they quote
@@ -9,7 +9,7 @@ export function Warnings({ texts = [] }: { readonly texts: readonly string[] | u
     <>
       {texts.map((text) => (
         <p key={text} class="notice users">
-          {visible(text)}
+          {escapeInvisible(text)}
         </p>
       ))}
     </>

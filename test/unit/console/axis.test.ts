@@ -1,22 +1,22 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { layOut, roundStep, type Stretch } from "#console/model/axis";
+import { layOutAxis, roundStep, type TimeInterval } from "#console/model/axis";
 
 const options = { width: 600, originMs: 0, folds: true };
-const work = (startMs: number, endMs: number): Stretch => ({ startMs, endMs, works: true });
-const wait = (startMs: number, endMs: number): Stretch => ({ startMs, endMs, works: false });
+const work = (startMs: number, endMs: number): TimeInterval => ({ startMs, endMs, works: true });
+const wait = (startMs: number, endMs: number): TimeInterval => ({ startMs, endMs, works: false });
 
 test("two days of waiting take as much room as a word", () => {
   const days = 2 * 86_400_000;
 
-  const axis = layOut([work(0, 50), wait(50, days), work(days, days + 50)], options);
+  const axis = layOutAxis([work(0, 50), wait(50, days), work(days, days + 50)], options);
 
   expect(axis.folds).toEqual([{ x: 270, width: 60, durationMs: days - 50 }]);
   expect([0, 50, days, days + 50].map(axis.x)).toEqual([0, 270, 330, 600]);
 });
 
 test("idle time that is unfolded has its true length", () => {
-  const axis = layOut([work(0, 50), wait(50, 10_000)], { ...options, folds: false });
+  const axis = layOutAxis([work(0, 50), wait(50, 10_000)], { ...options, folds: false });
 
   expect(axis.folds).toEqual([]);
   expect(axis.x(50)).toBe(3);
@@ -25,15 +25,15 @@ test("idle time that is unfolded has its true length", () => {
 test("folds stay within a narrow lane", () => {
   const stretches = [work(0, 5), wait(5, 9_000), work(9_000, 9_005), wait(9_005, 60_000)];
 
-  expect(layOut(stretches, { ...options, width: 56 }).x(60_000)).toBeCloseTo(56);
+  expect(layOutAxis(stretches, { ...options, width: 56 }).x(60_000)).toBeCloseTo(56);
 });
 
 test("a short pause is not folded", () => {
-  expect(layOut([work(0, 100), work(150, 300)], options).folds).toEqual([]);
+  expect(layOutAxis([work(0, 100), work(150, 300)], options).folds).toEqual([]);
 });
 
 test("ticks are round numbers with room for their text", () => {
-  const axis = layOut([work(0, 130)], options);
+  const axis = layOutAxis([work(0, 130)], options);
 
   expect(axis.ticks.map(({ offsetMs }) => offsetMs)).toEqual([0, 20, 40, 60, 80, 100]);
   expect([0.3, 3, 70, 1_200, 40_000, 100_000_000].map(roundStep)).toEqual([
@@ -50,7 +50,7 @@ test("whatever there is, later is never further left, and everything is within t
       const stretches = drawn.map(({ startMs, length, works }) => {
         return { startMs, endMs: startMs + length, works };
       });
-      const axis = layOut(stretches, { width: 4_000, originMs: 0, folds });
+      const axis = layOutAxis(stretches, { width: 4_000, originMs: 0, folds });
       const moments = stretches.flatMap(({ startMs, endMs }) => [startMs, endMs]);
       const places = moments.sort((a, b) => a - b).map(axis.x);
       for (const [index, x] of places.entries()) {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import {
-  bothEnds,
+  escapeInvisible,
   fitTarget,
   formatBytes,
   formatCount,
@@ -9,7 +9,7 @@ import {
   oneLine,
   shortenIds,
   shortId,
-  visible,
+  truncateMiddle,
 } from "#console/model/format";
 
 test.each([
@@ -44,16 +44,16 @@ test("sentences have the ends of ids only", () => {
 });
 
 test("what cannot be seen, or turns the direction of reading, is written out", () => {
-  expect(visible("a\u0000b\u001b[31m \u202Efdp.exe")).toBe(
+  expect(escapeInvisible("a\u0000b\u001b[31m \u202Efdp.exe")).toBe(
     "a‹U+0000›b‹U+001B›[31m ‹U+202E›fdp.exe",
   );
-  expect(visible("two\n\tlines: é 漢 عربي 👩‍🚀")).toBe("two\n\tlines: é 漢 عربي 👩‍🚀");
+  expect(escapeInvisible("two\n\tlines: é 漢 عربي 👩‍🚀")).toBe("two\n\tlines: é 漢 عربي 👩‍🚀");
   expect(oneLine("two\n  lines")).toBe("two lines");
 });
 
 test("no character is cut in half", () => {
   expect(oneLine("ab🛋️", 3)).toBe("ab");
-  expect(bothEnds("ab🛋cd🛋ef", 7)).toBe("ab…ef");
+  expect(truncateMiddle("ab🛋cd🛋ef", 7)).toBe("ab…ef");
 });
 
 test.each([

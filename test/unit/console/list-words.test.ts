@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { asTyped, settleWords, withState, wordsOf } from "#console/model/list-words";
+import { asTyped, normalizeFilter, withState, wordsOf } from "#console/model/list-words";
 import { pairsOf } from "#console/model/payload-pairs";
 
 const NOW_MS = Date.parse("2026-12-26T03:00:00Z");
@@ -11,12 +11,12 @@ test.each([
   ["since:2026-12-24 took:>5s failed failed", "since:2026-12-24 took:>5s failed"],
   ['since:soon step:"open', 'since:soon step:"open'],
 ])("%s is %s in a link, now and later", (typed, settled) => {
-  expect(settleWords(typed, NOW_MS)).toBe(settled);
-  expect(settleWords(settled, NOW_MS + 60_000)).toBe(settled);
+  expect(normalizeFilter(typed, NOW_MS)).toBe(settled);
+  expect(normalizeFilter(settled, NOW_MS + 60_000)).toBe(settled);
 });
 
 test("a view is saved with its times as they were typed", () => {
-  expect(asTyped(settleWords("failed since:2h", NOW_MS))).toBe("failed since:2h");
+  expect(asTyped(normalizeFilter("failed since:2h", NOW_MS))).toBe("failed since:2h");
 });
 
 test("a part of the bar replaces all words for states", () => {

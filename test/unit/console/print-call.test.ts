@@ -1,8 +1,8 @@
 import { execFileSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
-import { type Call, printCurl, printTypeScript } from "#console/model/print-call";
+import { type PrintableCall, printCurl, printTypeScript } from "#console/model/print-call";
 
-const CALL: Call = {
+const CALL: PrintableCall = {
   ingress: "http://localhost:8080/",
   service: "Inventory",
   key: "it's a/lamp $(id)",

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { layOutMap, wayBetween } from "#console/model/service-map";
+import { layOutMap, waypointsBetween } from "#console/model/service-map";
 
 /** Routes such as `>A A>B`; one without a caller comes from clients. */
 function routesOf(text: string) {
@@ -36,7 +36,7 @@ test("a line passes beside the services between its ends", () => {
     { column: 3, height: 0.5 },
   ];
 
-  const way = wayBetween(from, to, map);
+  const way = waypointsBetween(from, to, map);
 
   expect(way.map(({ column, height }) => `${column} ${height.toFixed(2)}`)).toEqual([
     "0 0.50",

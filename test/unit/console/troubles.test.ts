@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { changeBefore, headlineOf, listTroubles } from "#console/model/troubles";
+import { changeBefore, headlineOf, listIssues } from "#console/model/troubles";
 import type { ProblemCause, StateCounts, Summary } from "#core/api-types/lists";
 import type { FailingSchedule, RecentChange } from "#core/api-types/overview";
 
@@ -29,7 +29,7 @@ function said(
   schedules: FailingSchedule[] = [],
 ): string {
   const ended = { last_hour: { counts: [7, 5], failed: [0, 0] } } as unknown as Summary["ended"];
-  const issues = listTroubles({ causes, as_of: NOW }, schedules);
+  const issues = listIssues({ causes, as_of: NOW }, schedules);
   const { strong, rest, lead } = headlineOf(
     { counts, ended, indexing: null, sentence: "" },
     issues,
@@ -70,7 +70,7 @@ test("a schedule that fails is in the headline, and is listed before failed runs
   const causes = [cause("failing", 1, { known }), cause("paused", 2), cause("failed", 3)];
 
   expect(said({}, [], [SCHEDULE])).toBe("1 schedule is failing. | ");
-  expect(listTroubles({ causes, as_of: NOW }, [SCHEDULE])).toEqual([
+  expect(listIssues({ causes, as_of: NOW }, [SCHEDULE])).toEqual([
     causes[1],
     SCHEDULE,
     causes[2],

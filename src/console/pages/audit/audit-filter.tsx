@@ -1,6 +1,6 @@
 import { useEffect, useRef } from "preact/hooks";
-import { useKeys } from "../../frame/keys.ts";
-import { show } from "../../frame/place.ts";
+import { useShortcuts } from "../../frame/keys.ts";
+import { setQuery } from "../../frame/place.ts";
 import { formatTime } from "../../parts/time.tsx";
 
 const HOUR_MS = 3_600_000;
@@ -31,7 +31,7 @@ export function AuditFilter({ text, result, access, period }: AuditFilterProps) 
       field.current.value = text;
     }
   }, [text]);
-  useKeys([{ key: "s", does: "write what to look for", run: () => field.current?.focus() }]);
+  useShortcuts([{ key: "s", does: "write what to look for", run: () => field.current?.focus() }]);
   const since = Date.parse(period) ? [[period, `since ${formatTime(period)}`] as const] : [];
   return (
     <form
@@ -39,7 +39,7 @@ export function AuditFilter({ text, result, access, period }: AuditFilterProps) 
       role="search"
       onSubmit={(event) => {
         event.preventDefault();
-        show({ text: field.current?.value.trim(), at: undefined }, false);
+        setQuery({ text: field.current?.value.trim(), at: undefined }, false);
         field.current?.blur();
       }}
     >
@@ -59,14 +59,14 @@ export function AuditFilter({ text, result, access, period }: AuditFilterProps) 
           ["change", "changes"],
           ["read-payloads", "reads of payloads"],
         ]}
-        choose={(value) => show({ access: value || "all", at: undefined }, false)}
+        choose={(value) => setQuery({ access: value || "all", at: undefined }, false)}
       />
       <Choice
         label="Result"
         value={result}
         all="any result"
         choices={RESULTS.map((each) => [each, each])}
-        choose={(value) => show({ result: value, at: undefined }, false)}
+        choose={(value) => setQuery({ result: value, at: undefined }, false)}
       />
       <Choice
         label="Time"
@@ -75,7 +75,7 @@ export function AuditFilter({ text, result, access, period }: AuditFilterProps) 
         choices={[...since, ...PERIODS]}
         choose={(hours) => {
           const at = hours && new Date(Date.now() - Number(hours) * HOUR_MS).toISOString();
-          show({ since: at, at: undefined }, false);
+          setQuery({ since: at, at: undefined }, false);
         }}
       />
     </form>

@@ -1,6 +1,6 @@
 import { type AuditRow, originOf, printDetails } from "#core/api-types/audit";
 import { oneLine, shortenIds } from "../../model/format.ts";
-import { Mark } from "../../parts/mark.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
 import { Time } from "../../parts/time.tsx";
 
 /** Maps each audit result to the run state whose icon it uses. */
@@ -16,7 +16,8 @@ export function AuditLine(row: AuditRow) {
   return (
     <>
       <span class="what">
-        <Mark state={MARKS[result]} label={result} /> <b class="users">{oneLine(who(row), 80)}</b>
+        <StateIcon state={MARKS[result]} label={result} />{" "}
+        <b class="users">{oneLine(callerOf(row), 80)}</b>
       </span>
       <span class="says users">
         {nameOf(row)} <span class="soft">{oneLine(shortenIds(target), 120)}</span>
@@ -32,7 +33,7 @@ export function AuditLine(row: AuditRow) {
   );
 }
 
-export function who({ identity, proof }: AuditRow): string {
+export function callerOf({ identity, proof }: AuditRow): string {
   if (proof === "open") return "anyone";
   return identity ?? "a stranger";
 }

@@ -2,24 +2,24 @@ import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { AuditRow } from "#core/api-types/audit";
 import { listAudit } from "../../api/audit.ts";
-import { place, show } from "../../frame/place.ts";
+import { currentView, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { oneLine, shortenIds } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
 import { PageHead } from "../../parts/page-head.tsx";
-import { Rows } from "../../parts/rows.tsx";
+import { VirtualRows } from "../../parts/rows.tsx";
 import { SaveView } from "../../parts/save-view.tsx";
 import { isNarrow } from "../../parts/screen.ts";
-import { Problem } from "../../parts/sentence.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { AuditFilter } from "./audit-filter.tsx";
-import { AuditLine, nameOf, who } from "./audit-line.tsx";
+import { AuditLine, callerOf, nameOf } from "./audit-line.tsx";
 import { EntryPanel } from "./entry-panel.tsx";
 
 const EVERY_MS = 5_000;
 
 /** The audit log page: lists changes and refused requests, with their callers. */
 export function AuditPage() {
-  const { query } = place.value;
+  const { query } = currentView.value;
   const [text, result, period, at] = ["text", "result", "since", "at"].map(
     (name) => query.get(name) ?? "",
   ) as [string, string, string, string];
@@ -56,7 +56,7 @@ export function AuditPage() {
         <PageHead {...describe(newest, typeof before === "number")} />
       )}
       <AuditFilter text={text} result={result} access={access} period={period} />
-      <Problem problem={problem} {...(value === undefined ? { waitsFor: "entries" } : {})} />
+      <LoadStatus problem={problem} {...(value === undefined ? { waitsFor: "entries" } : {})} />
       {value !== undefined && rows.length === 0 && isFiltered && (
         <p class="sheet empty">
           {typeof before === "number" ? "None of the latest entries matches." : "No entry matches."}
@@ -64,13 +64,13 @@ export function AuditPage() {
       )}
       {rows.length > 0 && (
         <div class="split fills">
-          <Rows
+          <VirtualRows
             label="Entries"
             class="schedules audit"
             rows={rows}
             height={isNarrow.value ? 48 : 40}
             chosen={chosen}
-            choose={({ number }) => show({ at: String(number) })}
+            choose={({ number }) => setQuery({ at: String(number) })}
             row={(row) => <AuditLine {...row} />}
           />
           {chosen >= 0 && <EntryPanel {...(rows[chosen] as AuditRow)} />}
@@ -115,5 +115,5 @@ function describe(
   const what = said === refused ? "refusal" : "change";
   const target = said.target === undefined ? "" : ` ${oneLine(shortenIds(said.target), 80)}`;
   const strong = `Last ${what}: ${nameOf(said)}`;
-  return { strong, rest: `${target}, by ${oneLine(who(said), 60)}.`, tone: "plain" };
+  return { strong, rest: `${target}, by ${oneLine(callerOf(said), 60)}.`, tone: "plain" };
 }

@@ -1,7 +1,7 @@
 import { Fragment } from "preact";
 import { type AuditRow, originOf } from "#core/api-types/audit";
-import { show, to } from "../../frame/place.ts";
-import { oneLine, visible } from "../../model/format.ts";
+import { linkTo, setQuery } from "../../frame/place.ts";
+import { escapeInvisible, oneLine } from "../../model/format.ts";
 import { nameOf } from "./audit-line.tsx";
 
 const INVOCATION = /^inv_1\w{33}$/;
@@ -11,7 +11,7 @@ type Pair = readonly [name: string, value: string | number | undefined];
 /** Shows all fields of an audit entry. */
 export function EntryPanel(row: AuditRow) {
   const { number, target, details, count } = row;
-  const facts: readonly Pair[] = [
+  const pairs: readonly Pair[] = [
     ["result", row.error === undefined ? row.result : `${row.result}, ${row.error}`],
     ["times", count],
     ["who", row.identity],
@@ -31,31 +31,31 @@ export function EntryPanel(row: AuditRow) {
       {target !== undefined && (
         <p class="mono small users">
           {INVOCATION.test(target) ? (
-            <a href={to(["invocations", target])}>{target}</a>
+            <a href={linkTo(["invocations", target])}>{target}</a>
           ) : (
-            visible(oneLine(target))
+            escapeInvisible(oneLine(target))
           )}
         </p>
       )}
-      {details !== undefined && <Pairs facts={Object.entries(details)} />}
+      {details !== undefined && <Pairs pairs={Object.entries(details)} />}
       {details !== undefined && <h3>Request</h3>}
-      <Pairs facts={facts} />
-      <button type="button" onClick={() => show({ at: undefined })}>
+      <Pairs pairs={pairs} />
+      <button type="button" onClick={() => setQuery({ at: undefined })}>
         Close
       </button>
     </aside>
   );
 }
 
-function Pairs({ facts }: { readonly facts: readonly Pair[] }) {
+function Pairs({ pairs }: { readonly pairs: readonly Pair[] }) {
   return (
     <dl class="pairs">
-      {facts.map(
+      {pairs.map(
         ([name, value]) =>
           value !== undefined && (
             <Fragment key={name}>
               <dt>{name.replaceAll("_", " ")}</dt>
-              <dd class="users">{visible(String(value))}</dd>
+              <dd class="users">{escapeInvisible(String(value))}</dd>
             </Fragment>
           ),
       )}

@@ -19,16 +19,22 @@ export function Backups({ backups, restoredFrom }: ClusterBackupInfo) {
       <dl class="pairs">
         {backups !== undefined && <Status {...backups} />}
         {restoredFrom !== undefined && (
-          <Fact name="Restored from">
+          <Detail name="Restored from">
             {restoredFrom.name} at {restoredFrom.location}, as of <Time at={restoredFrom.time} />
-          </Fact>
+          </Detail>
         )}
       </dl>
     </section>
   );
 }
 
-function Fact({ name, children }: { readonly name: string; readonly children: ComponentChildren }) {
+function Detail({
+  name,
+  children,
+}: {
+  readonly name: string;
+  readonly children: ComponentChildren;
+}) {
   return (
     <>
       <dt>{name}</dt>
@@ -40,31 +46,31 @@ function Fact({ name, children }: { readonly name: string; readonly children: Co
 function Status(status: BackupStatus) {
   const { last, failure, running, archive, count, location, intervalMs, inherited } = status;
   if (status.isTaken) {
-    return <Fact name="Stopped">another copy of this cluster writes to {location}</Fact>;
+    return <Detail name="Stopped">another copy of this cluster writes to {location}</Detail>;
   }
   return (
     <>
       {failure !== undefined && (
-        <Fact name="Failed">
+        <Detail name="Failed">
           <Ago at={failure.time} />: {failure.name}
-        </Fact>
+        </Detail>
       )}
       {running !== undefined && (
-        <Fact name="Running">
+        <Detail name="Running">
           {running.name}, {running.partitionsDone} of {counted(running.partitionCount, "partition")}
-        </Fact>
+        </Detail>
       )}
       {last !== undefined && (
-        <Fact name="Last backup">
+        <Detail name="Last backup">
           <Ago at={last.time} />: {last.name}, {formatBytes(last.bytes)}
-        </Fact>
+        </Detail>
       )}
-      <Fact name="Log archive">{archive === undefined ? "off" : <Archive {...archive} />}</Fact>
-      <Fact name="Kept">
+      <Detail name="Log archive">{archive === undefined ? "off" : <Archive {...archive} />}</Detail>
+      <Detail name="Kept">
         {counted(count, "backup")} at {location}, made{" "}
         {intervalMs === undefined ? "on request" : `every ${formatAge(intervalMs)}`}
         {inherited !== undefined && `, and ${inherited.count} of the cluster before`}
-      </Fact>
+      </Detail>
     </>
   );
 }

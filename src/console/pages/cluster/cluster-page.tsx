@@ -7,7 +7,7 @@ import { useResource } from "../../frame/resource.ts";
 import { counted } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
 import { PageHead } from "../../parts/page-head.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { Backups } from "./backups.tsx";
 import { HostTable } from "./host-table.tsx";
 
@@ -17,12 +17,12 @@ const EVERY_MS = 2_000;
 export function ClusterPage() {
   const { state } = useResource("cluster", getCluster, () => EVERY_MS);
   const { value, problem } = state.value;
-  if (value === undefined) return <Problem problem={problem} waitsFor="the cluster" isPage />;
+  if (value === undefined) return <LoadStatus problem={problem} waitsFor="the cluster" isPage />;
   const remarks = [...value.problems, ...(value.notices ?? [])];
   return (
     <>
       <PageHead {...describeCluster(value)} />
-      <Problem problem={problem} />
+      <LoadStatus problem={problem} />
       <PauseNotice cluster={value} />
       {remarks.length > 0 && (
         <ul class="problems">
@@ -94,17 +94,17 @@ export function describeCluster({ nodes, outages, weaknesses, pause }: ClusterOv
  */
 function Hosts({ nodes, partitions, answeredBy }: ClusterOverview) {
   const machines = groupByMachine(nodes);
-  const facts = { partitions, answeredBy };
-  if (!hasSharedMachine(machines)) return <HostTable kind="node" hosts={machines} {...facts} />;
+  const shared = { partitions, answeredBy };
+  if (!hasSharedMachine(machines)) return <HostTable kind="node" hosts={machines} {...shared} />;
   const single = machines.flatMap((machine) =>
     machine.nodes.map((node) => ({ name: node.nodeName, nodes: [node] })),
   );
   return (
     <>
-      <HostTable kind="machine" hosts={machines} {...facts} />
+      <HostTable kind="machine" hosts={machines} {...shared} />
       <details>
         <summary>The {counted(nodes.length, "node")} one by one</summary>
-        <HostTable kind="node" hosts={single} {...facts} />
+        <HostTable kind="node" hosts={single} {...shared} />
       </details>
     </>
   );

@@ -1,18 +1,18 @@
 import type { DeploymentReply } from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
 import { removeDeployment } from "../../api/services.ts";
-import { to } from "../../frame/place.ts";
-import { counted, shortId, visible } from "../../model/format.ts";
-import { Deed } from "../../parts/deed.tsx";
+import { linkTo } from "../../frame/place.ts";
+import { counted, escapeInvisible, shortId } from "../../model/format.ts";
+import { ActionButton } from "../../parts/deed.tsx";
 import { StateCountList } from "../../parts/state-counts.tsx";
 import { Time } from "../../parts/time.tsx";
 import {
-  type Hold,
-  holdOf,
+  type DeploymentStatus,
+  deploymentStatusOf,
   isNewest,
+  type RegistryUsage,
   replacesOthers,
   successorsOf,
-  type Used,
 } from "./deployment-use.ts";
 import { MoveBack } from "./move-back.tsx";
 import { MoveRuns } from "./move-runs.tsx";
@@ -23,23 +23,23 @@ interface CardProps {
   readonly deployment: DeploymentReply;
   /** Undefined if the deployment has no release, or if the token may not read releases. */
   readonly release: ReleaseReply | undefined;
-  readonly known: Used;
+  readonly known: RegistryUsage;
   readonly onChange: () => void;
 }
 
 export function DeploymentCard(props: CardProps) {
   const { deployment, release, known, onChange } = props;
   const { id, uri, arn } = deployment;
-  const hold = holdOf(deployment, known);
+  const hold = deploymentStatusOf(deployment, known);
   return (
     <section class="sheet detail" data-state={stateOf(hold)} aria-label={id}>
-      <h2 class="users">{visible(uri ?? arn ?? "")}</h2>
+      <h2 class="users">{escapeInvisible(uri ?? arn ?? "")}</h2>
       <p>
         {hold.reason}
         {hold.challengers.map(({ id: other, release: share }) => (
           <span key={other}>
             {" "}
-            <a href={to(["deployments", other])}>The release of {shortId(other)}</a> takes{" "}
+            <a href={linkTo(["deployments", other])}>The release of {shortId(other)}</a> takes{" "}
             {share?.percent} % of the calls that they share.
           </span>
         ))}
@@ -48,19 +48,19 @@ export function DeploymentCard(props: CardProps) {
         <RunningRelease release={release} mayChange={known.rights.may_change} onChange={onChange} />
       )}
       {release !== undefined && release.state !== "running" && <EndedRelease release={release} />}
-      <Facts {...props} hold={hold} />
+      <Details {...props} hold={hold} />
       <Actions {...props} hold={hold} />
     </section>
   );
 }
 
-function stateOf({ isReleasing, isRolledBack, isOld }: Hold): string {
+function stateOf({ isReleasing, isRolledBack, isOld }: DeploymentStatus): string {
   if (isReleasing) return "running";
   if (isRolledBack) return "failed";
   return isOld ? "waiting" : "succeeded";
 }
 
-function Facts({ deployment, known, hold }: CardProps & { readonly hold: Hold }) {
+function Details({ deployment, known, hold }: CardProps & { readonly hold: DeploymentStatus }) {
   const { id, arn, assume_role_arn: role, services, sdk_version, created_at } = deployment;
   const { counts, isReleasing, isRolledBack } = hold;
   const age = isReleasing ? "new" : isRolledBack ? "rolled-back" : "old";
@@ -69,8 +69,8 @@ function Facts({ deployment, known, hold }: CardProps & { readonly hold: Hold })
       <dt>Services</dt>
       <dd class="tags">
         {services.map(({ name, revision }) => (
-          <a key={name} class="tag users" href={to(["services", name])}>
-            {visible(name)}
+          <a key={name} class="tag users" href={linkTo(["services", name])}>
+            {escapeInvisible(name)}
             {!isNewest(name, id, known) && (
               <span class="soft">
                 {" "}
@@ -94,7 +94,7 @@ function Facts({ deployment, known, hold }: CardProps & { readonly hold: Hold })
       </dd>
       <dt>Id</dt>
       <dd>
-        <a class="mono" href={to(["deployments", id])}>
+        <a class="mono" href={linkTo(["deployments", id])}>
           {id}
         </a>
       </dd>
@@ -108,7 +108,7 @@ function Actions({
   known,
   hold,
   onChange,
-}: CardProps & { readonly hold: Hold }) {
+}: CardProps & { readonly hold: DeploymentStatus }) {
   const { id } = deployment;
   const { isFree, isOld, isReleasing, isRolledBack, runs } = hold;
   const { may_change: mayChange, may_move_back: mayMoveBack } = known.rights;
@@ -117,7 +117,7 @@ function Actions({
   return (
     <div class="buttons">
       {isRolledBack && runs > 0 && (
-        <a href={to(["invocations"], { show: `unfinished deployment:${id}` })}>
+        <a href={linkTo(["invocations"], { show: `unfinished deployment:${id}` })}>
           {counted(runs, "run")} still on it
         </a>
       )}
@@ -131,7 +131,7 @@ function Actions({
         <ReplayCheck name="Could older runs move here?" code={{ deployment: id }} />
       )}
       {mayChange && !isSide && (
-        <Deed
+        <ActionButton
           name="Remove"
           isGrave={!isFree}
           warning={

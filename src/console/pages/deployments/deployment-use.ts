@@ -5,13 +5,13 @@ import type { DeploymentReply, ServiceReply } from "#core/api-types/registry";
 import type { NeedsReport } from "#core/api-types/replay-check";
 import { counted } from "../../model/format.ts";
 
-export interface Loaded {
+export interface RegistryData {
   readonly deployments: readonly DeploymentReply[];
   readonly services: readonly ServiceReply[];
   readonly rights: DeploymentRights;
 }
 
-export interface Used extends Loaded {
+export interface RegistryUsage extends RegistryData {
   /** The run counts of each deployment, or undefined while they are unknown. */
   readonly uses: readonly DeploymentUse[] | undefined;
   /** Tells which deployments are still needed. Undefined until the report has loaded. */
@@ -20,19 +20,22 @@ export interface Used extends Loaded {
 
 export function successorsOf(
   { services }: DeploymentReply,
-  known: Loaded,
+  known: RegistryData,
 ): ReadonlyMap<string, string[]> {
   const newest = known.services.filter(({ name }) => services.some((own) => own.name === name));
   const groups = [...Map.groupBy(newest, ({ deployment_id: id }) => id)];
   return new Map(groups.map(([id, some]) => [id, some.map(({ name }) => name)]));
 }
 
-export function isNewest(name: string, id: string, { services }: Loaded): boolean {
+export function isNewest(name: string, id: string, { services }: RegistryData): boolean {
   return services.some((service) => service.name === name && service.deployment_id === id);
 }
 
 /** Returns the other deployments of the services whose new calls go to this deployment. */
-function rivalsOf({ id, services }: DeploymentReply, known: Loaded): readonly DeploymentReply[] {
+function rivalsOf(
+  { id, services }: DeploymentReply,
+  known: RegistryData,
+): readonly DeploymentReply[] {
   const newest = services.map(({ name }) => name).filter((name) => isNewest(name, id, known));
   return known.deployments.filter(
     (other) => other.id !== id && other.services.some(({ name }) => newest.includes(name)),
@@ -40,14 +43,14 @@ function rivalsOf({ id, services }: DeploymentReply, known: Loaded): readonly De
 }
 
 /** Whether the deployment has taken over a service from an older deployment. */
-export function replacesOthers(deployment: DeploymentReply, known: Loaded): boolean {
+export function replacesOthers(deployment: DeploymentReply, known: RegistryData): boolean {
   return rivalsOf(deployment, known).some(
     ({ release }) => release?.state !== "running" && release?.state !== "rolled-back",
   );
 }
 
 /** Returns the status of a deployment, including the reasons why it is still in use. */
-export function holdOf(deployment: DeploymentReply, known: Used) {
+export function deploymentStatusOf(deployment: DeploymentReply, known: RegistryUsage) {
   const { id, services, release } = deployment;
   const counts = known.uses?.find((use) => use.id === id)?.counts;
   const runs = Object.values(counts ?? {}).reduce((sum, count) => sum + count, 0);
@@ -77,4 +80,4 @@ export function holdOf(deployment: DeploymentReply, known: Used) {
   };
 }
 
-export type Hold = ReturnType<typeof holdOf>;
+export type DeploymentStatus = ReturnType<typeof deploymentStatusOf>;

@@ -1,18 +1,23 @@
 import { useEffect } from "preact/hooks";
 import type { DeploymentReply } from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
-import { getRights, listReleases } from "../../api/releases.ts";
-import { getNeeds, listDeployments, listServices } from "../../api/services.ts";
+import { getDeploymentRights, listReleases } from "../../api/releases.ts";
+import { getDeploymentNeeds, listDeployments, listServices } from "../../api/services.ts";
 import { getSummary } from "../../api/summary.ts";
 import { livePause } from "../../frame/neighbours.ts";
-import { place, to } from "../../frame/place.ts";
+import { currentView, linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { counted, visible } from "../../model/format.ts";
+import { counted, escapeInvisible } from "../../model/format.ts";
 import { PageHead } from "../../parts/page-head.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { OperationLine } from "../invocations/operation-line.tsx";
 import { DeploymentCard } from "./deployment-card.tsx";
-import { type Hold, holdOf, type Loaded, type Used } from "./deployment-use.ts";
+import {
+  type DeploymentStatus,
+  deploymentStatusOf,
+  type RegistryData,
+  type RegistryUsage,
+} from "./deployment-use.ts";
 import { Register } from "./register.tsx";
 
 /**
@@ -22,11 +27,11 @@ const EVERY_MS = 15_000;
 /** The figures of a running release change with every call. */
 const RUNNING_EVERY_MS = 2_000;
 
-async function load(signal: AbortSignal): Promise<Loaded> {
+async function load(signal: AbortSignal): Promise<RegistryData> {
   const [deployments, services, rights] = await Promise.all([
     listDeployments(signal),
     listServices(signal),
-    getRights(signal),
+    getDeploymentRights(signal),
   ]);
   return { deployments, services, rights };
 }
@@ -37,7 +42,11 @@ async function load(signal: AbortSignal): Promise<Loaded> {
  */
 export function DeploymentsPage() {
   const { state, refresh: reload } = useResource("deployments", load, () => EVERY_MS);
-  const { state: needs, refresh: recount } = useResource("needs", getNeeds, () => EVERY_MS);
+  const { state: needs, refresh: recount } = useResource(
+    "needs",
+    getDeploymentNeeds,
+    () => EVERY_MS,
+  );
   const { state: summary } = useResource("summary", getSummary, livePause);
   const { value: loaded, problem } = state.value;
   const releases = useReleases(loaded, () => refresh());
@@ -46,34 +55,34 @@ export function DeploymentsPage() {
     recount();
     releases.refresh();
   };
-  if (loaded === undefined) return <Problem problem={problem} waitsFor="deployments" isPage />;
+  if (loaded === undefined) return <LoadStatus problem={problem} waitsFor="deployments" isPage />;
   const { deployments: uses, indexing } = summary.value.value ?? {};
   // While the index is being built, the run counts are incomplete.
-  const value: Used = {
+  const value: RegistryUsage = {
     ...loaded,
     uses: indexing === null ? uses : undefined,
     needs: needs.value.value,
   };
   const { deployments } = value;
-  const operation = place.value.query.get("operation");
-  const chosen = place.value.path[1];
+  const operation = currentView.value.query.get("operation");
+  const chosen = currentView.value.path[1];
   const shown = deployments.filter(({ id }) => chosen === undefined || id === chosen);
   return (
     <>
       <PageHead {...describe(value)} />
-      <Problem problem={problem ?? needs.value.problem ?? releases.problem} />
+      <LoadStatus problem={problem ?? needs.value.problem ?? releases.problem} />
       {value.rights.may_change && <Register onDone={refresh} />}
       {operation !== null && <OperationLine id={operation} />}
       {chosen !== undefined && (
         <p>
-          <a href={to(["deployments"])}>Show all {deployments.length}</a>
+          <a href={linkTo(["deployments"])}>Show all {deployments.length}</a>
         </p>
       )}
       {chosen !== undefined && shown.length === 0 && (
         <p class="notice">
-          <span class="mono">{visible(chosen)}</span> is not registered: it was removed, or
+          <span class="mono">{escapeInvisible(chosen)}</span> is not registered: it was removed, or
           replaced.{" "}
-          <a href={to(["invocations"], { show: `unfinished deployment:${chosen}` })}>
+          <a href={linkTo(["invocations"], { show: `unfinished deployment:${chosen}` })}>
             What has begun there
           </a>
         </p>
@@ -97,7 +106,7 @@ export function DeploymentsPage() {
  * @param onStale is called when a release has progressed beyond the state in the list of
  *   deployments
  */
-function useReleases(loaded: Loaded | undefined, onStale: () => void) {
+function useReleases(loaded: RegistryData | undefined, onStale: () => void) {
   const { deployments = [], rights } = loaded ?? {};
   const isWanted = rights?.may_read_releases === true && deployments.some((each) => each.release);
   const { state, refresh } = useResource<readonly ReleaseReply[]>(
@@ -119,9 +128,9 @@ function useReleases(loaded: Loaded | undefined, onStale: () => void) {
   return { of, problem, refresh };
 }
 
-function describe(known: Used) {
-  const holds = known.deployments.map((each) => holdOf(each, known));
-  const runsOn = (selects: (hold: Hold) => boolean) =>
+function describe(known: RegistryUsage) {
+  const holds = known.deployments.map((each) => deploymentStatusOf(each, known));
+  const runsOn = (selects: (hold: DeploymentStatus) => boolean) =>
     holds.filter(selects).reduce((sum, each) => sum + each.invocations, 0);
   const old = runsOn(({ isOld, isRolledBack }) => isOld && !isRolledBack);
   const withdrawn = runsOn(({ isRolledBack }) => isRolledBack);

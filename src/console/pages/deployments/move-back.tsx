@@ -2,9 +2,9 @@ import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { InvocationMove, MoveBackRequest, MoveOutcome } from "#core/api-types/releases";
 import { moveBack } from "../../api/releases.ts";
-import { to } from "../../frame/place.ts";
+import { linkTo } from "../../frame/place.ts";
 import { counted, formatCount, oneLine } from "../../model/format.ts";
-import { Deed } from "../../parts/deed.tsx";
+import { ActionButton } from "../../parts/deed.tsx";
 
 /** The number of example runs shown for each outcome that needs attention. */
 const EXAMPLES_MAX = 5;
@@ -47,13 +47,13 @@ export function MoveBack({ from, count, onChange }: MoveBackProps) {
     state.value = "stopping";
   };
   useEffect(() => stop, []);
-  const walk = (wish: MoveBackRequest) => async (): Promise<void> => {
+  const walk = (options: MoveBackRequest) => async (): Promise<void> => {
     state.value = "busy";
     progress.value = undefined;
     try {
       let after: string | undefined;
       do {
-        const { invocations, remaining, next } = await moveBack(from, { ...wish, after });
+        const { invocations, remaining, next } = await moveBack(from, { ...options, after });
         progress.value = { groups: grouped(progress.peek(), invocations), remaining };
         after = next ?? undefined;
       } while (after !== undefined && state.peek() === "busy");
@@ -68,12 +68,17 @@ export function MoveBack({ from, count, onChange }: MoveBackProps) {
     <>
       {count > 0 && (
         <>
-          <Deed name="Check them" obstacle={obstacle} run={walk({ dry_run: true })} />
-          <Deed name="Move them back" obstacle={obstacle} warning={warning} run={walk({})} />
+          <ActionButton name="Check them" obstacle={obstacle} run={walk({ dry_run: true })} />
+          <ActionButton
+            name="Move them back"
+            obstacle={obstacle}
+            warning={warning}
+            run={walk({})}
+          />
         </>
       )}
       {count > 0 && progress.value?.groups["kept-paused"] !== undefined && (
-        <Deed
+        <ActionButton
           name="Move and resume paused runs too"
           obstacle={obstacle}
           warning={warning}
@@ -112,7 +117,7 @@ function Outcomes({ groups, remaining }: Progress) {
           </p>
           {examples.map(({ id, target, reason = "" }) => (
             <p key={id} class="small users">
-              <a href={to(["invocations", id])}>{oneLine(target)}</a>: {oneLine(reason)}
+              <a href={linkTo(["invocations", id])}>{oneLine(target)}</a>: {oneLine(reason)}
             </p>
           ))}
         </div>

@@ -2,10 +2,10 @@ import { useSignal } from "@preact/signals";
 import type { ReplayReport } from "#core/api-types/replay-check";
 import { startOperation } from "../../api/operations.ts";
 import { replayCalls } from "../../api/services.ts";
-import { show } from "../../frame/place.ts";
+import { setQuery } from "../../frame/place.ts";
 import { counted } from "../../model/format.ts";
-import { Deed } from "../../parts/deed.tsx";
-import { Report } from "./replay-check.tsx";
+import { ActionButton } from "../../parts/deed.tsx";
+import { ReplayReportView } from "./replay-check.tsx";
 
 interface MoveRunsProps {
   readonly from: string;
@@ -32,20 +32,21 @@ export function MoveRuns({ from, count, successors }: MoveRunsProps) {
     const words = `unfinished deployment:${from}`;
     const { id } = await startOperation({ verb: "resume", show: words, deployment: "latest" });
     reports.value = [];
-    show({ operation: id });
+    setQuery({ operation: id });
   };
-  if (reports.value.length === 0) return <Deed name="Move to the newest code…" run={check} />;
+  if (reports.value.length === 0)
+    return <ActionButton name="Move to the newest code…" run={check} />;
   const isSafe = reports.value.every(({ failures, skipped }) => failures + skipped === 0);
   return (
     <div class="notice moving" role="status">
       {reports.value.map((report, index) => (
-        <Report key={index} report={report} />
+        <ReplayReportView key={index} report={report} />
       ))}
       <p class="soft">
         Paused runs resume there. Running and failing ones have to be paused first.
       </p>
       <span ref={focusButton}>
-        <Deed
+        <ActionButton
           name={`Move ${counted(count, "run")}${isSafe ? "" : " anyway"}`}
           isGrave={!isSafe}
           run={move}

@@ -1,15 +1,20 @@
 import { type Signal, useSignal } from "@preact/signals";
 import { describeForecast } from "#core/api-types/expiry";
 import type { RegisteredDeployment } from "#core/api-types/registry";
-import { type Address, foresee, type ReleaseWish, registerDeployment } from "../../api/services.ts";
-import { counted, visible } from "../../model/format.ts";
+import {
+  type DeploymentAddress,
+  forecastExpiry,
+  type GradualReleaseOptions,
+  registerDeployment,
+} from "../../api/services.ts";
+import { counted, escapeInvisible } from "../../model/format.ts";
 import { ReleaseFields, ReleasePreview, readReleaseFields } from "./release-fields.tsx";
 import { ReplayCheck } from "./replay-check.tsx";
 
 interface Found {
   readonly kind: "found";
-  readonly address: Address;
-  readonly wish: ReleaseWish | undefined;
+  readonly address: DeploymentAddress;
+  readonly releaseOptions: GradualReleaseOptions | undefined;
   readonly reply: RegisteredDeployment;
   readonly expiry: readonly string[];
 }
@@ -24,12 +29,18 @@ type Stage =
 export function Register({ onDone }: { readonly onDone: () => void }) {
   const stage = useSignal<Stage>({ kind: "idle" });
   const isLambda = useSignal(false);
-  const ask = async (address: Address, wish: ReleaseWish | undefined, isDryRun: boolean) => {
+  const ask = async (
+    address: DeploymentAddress,
+    releaseOptions: GradualReleaseOptions | undefined,
+    isDryRun: boolean,
+  ) => {
     stage.value = { kind: "asks" };
     try {
-      const reply = await registerDeployment(address, wish, isDryRun);
-      const expiry = isDryRun ? (await foresee(reply)).map(describeForecast) : [];
-      stage.value = isDryRun ? { kind: "found", address, wish, reply, expiry } : { kind: "idle" };
+      const reply = await registerDeployment(address, releaseOptions, isDryRun);
+      const expiry = isDryRun ? (await forecastExpiry(reply)).map(describeForecast) : [];
+      stage.value = isDryRun
+        ? { kind: "found", address, releaseOptions, reply, expiry }
+        : { kind: "idle" };
       if (!isDryRun) onDone();
     } catch (error) {
       stage.value = { kind: "problem", problem: (error as Error).message };
@@ -54,31 +65,37 @@ export function Register({ onDone }: { readonly onDone: () => void }) {
       <Fields isLambda={isLambda} isBusy={value.kind === "asks"} />
       {value.kind === "problem" && (
         <p class="notice bad users" role="alert">
-          {visible(value.problem)}
+          {escapeInvisible(value.problem)}
         </p>
       )}
       {value.kind === "found" && (
-        <Preview {...value} onConfirm={() => void ask(value.address, value.wish, false)} />
+        <Preview
+          {...value}
+          onConfirm={() => void ask(value.address, value.releaseOptions, false)}
+        />
       )}
     </form>
   );
 }
 
 function Preview(props: Found & { readonly onConfirm: () => void }) {
-  const { address, wish, reply, expiry, onConfirm } = props;
+  const { address, releaseOptions, reply, expiry, onConfirm } = props;
   return (
     <div class="notice">
       <p class="users">
         It has {counted(reply.services.length, "service")}:{" "}
         {reply.services
-          .map(({ name, handlers }) => `${visible(name)} (${counted(handlers.length, "handler")})`)
+          .map(
+            ({ name, handlers }) =>
+              `${escapeInvisible(name)} (${counted(handlers.length, "handler")})`,
+          )
           .join(", ")}
         . Nothing is changed yet.
       </p>
-      {wish !== undefined && <ReleasePreview release={reply.release} />}
+      {releaseOptions !== undefined && <ReleasePreview release={reply.release} />}
       {expiry.map((text) => (
         <p key={text} class="users">
-          <b>{visible(text)}</b>
+          <b>{escapeInvisible(text)}</b>
         </p>
       ))}
       <ReplayCheck name="Which runs would break?" code={address} />

@@ -1,6 +1,6 @@
 import { useSignal } from "@preact/signals";
 import type { ReleaseReply } from "#core/api-types/releases";
-import type { ReleaseWish } from "../../api/services.ts";
+import type { GradualReleaseOptions } from "../../api/services.ts";
 import { Notes, planOf } from "./release.tsx";
 
 /** The fields of the registration form that set a new deployment's initial share of calls. */
@@ -70,7 +70,7 @@ export function ReleaseFields() {
  * Reads the release options from the form. Returns undefined if the deployment should take all
  * calls immediately.
  */
-export function readReleaseFields(form: FormData): ReleaseWish | undefined {
+export function readReleaseFields(form: FormData): GradualReleaseOptions | undefined {
   const text = (name: string) => String(form.get(name) ?? "");
   const auto_rollback = form.has("auto_rollback");
   if (text("way") === "") return undefined;

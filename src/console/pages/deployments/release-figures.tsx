@@ -1,5 +1,5 @@
 import type { ReleaseFigures, SideFigures } from "#core/api-types/releases";
-import { formatCount, formatDuration, formatShare, visible } from "../../model/format.ts";
+import { escapeInvisible, formatCount, formatDuration, formatShare } from "../../model/format.ts";
 
 /** With more handlers than this, the figures of each handler are collapsed. */
 const OPEN_MAX = 4;
@@ -8,7 +8,7 @@ const OPEN_MAX = 4;
  * Compares the new and the old side of a release: first for all handlers together, then for each
  * handler.
  */
-export function Figures({ figures }: { readonly figures: readonly ReleaseFigures[] }) {
+export function ReleaseComparison({ figures }: { readonly figures: readonly ReleaseFigures[] }) {
   const [first, ...handlers] = figures;
   if (first === undefined) return null;
   if (first.new.calls + first.old.calls === 0)
@@ -49,7 +49,7 @@ function Sides({ figures }: { readonly figures: readonly ReleaseFigures[] }) {
         <tbody key={each.handler}>
           <tr>
             <th scope="rowgroup" colSpan={6} class="users">
-              {visible(each.handler ?? "All handlers")}
+              {escapeInvisible(each.handler ?? "All handlers")}
             </th>
           </tr>
           <Side name="new" side={each.new} />

@@ -1,14 +1,14 @@
 import { useSignal } from "@preact/signals";
 import { describeForecast } from "#core/api-types/expiry";
 import type { ReleaseChangeReply, ReleaseReply } from "#core/api-types/releases";
-import { changeShare, changeSteps, endRelease, foreseePromotion } from "../../api/releases.ts";
-import { to } from "../../frame/place.ts";
+import { changeShare, changeSteps, endRelease, forecastPromotion } from "../../api/releases.ts";
+import { linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { counted, shortId, visible } from "../../model/format.ts";
-import { Deed } from "../../parts/deed.tsx";
-import { Meter } from "../../parts/table.tsx";
+import { counted, escapeInvisible, shortId } from "../../model/format.ts";
+import { ActionButton } from "../../parts/deed.tsx";
+import { Gauge } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
-import { Figures } from "./release-figures.tsx";
+import { ReleaseComparison } from "./release-figures.tsx";
 
 interface RunningProps {
   readonly release: ReleaseReply;
@@ -24,14 +24,14 @@ export function RunningRelease({ release, mayChange, onChange }: RunningProps) {
       <dl class="pairs">
         <dt>Share</dt>
         <dd>
-          <Meter value={percent} of={100} state="running">
+          <Gauge value={percent} of={100} state="running">
             <b>{percent} %</b>
-          </Meter>
+          </Gauge>
           , the rest goes to{" "}
           {release.old_deployment_ids.map((id, index) => (
             <span key={id}>
               {index > 0 && ", "}
-              <a class="mono" href={to(["deployments", id])}>
+              <a class="mono" href={linkTo(["deployments", id])}>
                 {shortId(id)}
               </a>
             </span>
@@ -40,7 +40,7 @@ export function RunningRelease({ release, mayChange, onChange }: RunningProps) {
         <dt>Plan</dt>
         <dd>{planOf(release)}</dd>
         <dt>Waits for</dt>
-        <dd class="users">{visible(waits_for ?? "")}.</dd>
+        <dd class="users">{escapeInvisible(waits_for ?? "")}.</dd>
       </dl>
       {silent !== undefined && (
         <p class="notice">
@@ -48,7 +48,7 @@ export function RunningRelease({ release, mayChange, onChange }: RunningProps) {
           answer.
         </p>
       )}
-      <Figures figures={figures} />
+      <ReleaseComparison figures={figures} />
       <Notes notes={notes} />
       {mayChange && <Controls release={release} onChange={onChange} />}
       <History history={release.history} />
@@ -66,9 +66,9 @@ export function EndedRelease({ release: { state, history } }: { readonly release
           <p class="notice bad users">
             <b>{last.by === "stet" ? "Stet" : "An operator"} rolled it back</b> at{" "}
             <Time at={last.at} />
-            {last.reason === undefined ? "." : `: ${visible(last.reason)}.`}
+            {last.reason === undefined ? "." : `: ${escapeInvisible(last.reason)}.`}
           </p>
-          {last.figures !== undefined && <Figures figures={[last.figures]} />}
+          {last.figures !== undefined && <ReleaseComparison figures={[last.figures]} />}
         </>
       )}
       <History history={history} />
@@ -94,7 +94,7 @@ export function Notes({ notes }: { readonly notes: readonly string[] }) {
   return (
     <ul class="release-notes users" aria-label="What differs">
       {notes.map((note) => (
-        <li key={note}>{visible(note)}</li>
+        <li key={note}>{escapeInvisible(note)}</li>
       ))}
     </ul>
   );
@@ -130,7 +130,7 @@ function Controls({ release, onChange }: Omit<RunningProps, "mayChange">) {
         />{" "}
         %
       </label>
-      <Deed
+      <ActionButton
         name="Set the share"
         obstacle={wanted >= 0 && wanted <= 100 ? undefined : "Enter a share from 0 to 100"}
         warning={consequences.join(" ")}
@@ -140,18 +140,18 @@ function Controls({ release, onChange }: Omit<RunningProps, "mayChange">) {
         })}
       />
       {later.length > 0 && (
-        <Deed
+        <ActionButton
           name="Next step"
           warning={`${later[0]} % of new calls go here, and Stet goes on from there.`}
           run={then(() => changeSteps(id, later))}
         />
       )}
-      <Deed
+      <ActionButton
         name="Promote"
         warning={<Promotion id={id} />}
         run={then(() => endRelease(id, "promote"))}
       />
-      <Deed
+      <ActionButton
         name="Roll back"
         isGrave
         warning="New calls go to the old code. Runs with recorded steps stay until you move them."
@@ -166,11 +166,11 @@ function Controls({ release, onChange }: Omit<RunningProps, "mayChange">) {
  * confirm.
  */
 function Promotion({ id }: { readonly id: string }) {
-  const { value, problem } = useResource(id, () => foreseePromotion(id)).state.value;
+  const { value, problem } = useResource(id, () => forecastPromotion(id)).state.value;
   const expiry = problem ?? value?.map(describeForecast).join(" ") ?? "Checking what would expire…";
   return (
     <span class="users">
-      All new calls go here, and Stet no longer rolls back. <b>{visible(expiry)}</b>
+      All new calls go here, and Stet no longer rolls back. <b>{escapeInvisible(expiry)}</b>
     </span>
   );
 }
@@ -187,7 +187,7 @@ function History({ history }: { readonly history: readonly ReleaseChangeReply[] 
         {state === "running" ? `${index === 0 ? "Began at" : "Set to"} ${percent} %` : ENDS[state]}
       </b>
       {index > 0 && ` by ${by === "stet" ? "Stet" : "an operator"}`}
-      {reason !== undefined && `: ${visible(reason)}`}
+      {reason !== undefined && `: ${escapeInvisible(reason)}`}
     </li>
   ));
   return (

@@ -7,9 +7,9 @@ import {
 } from "#core/api-types/replay-check";
 import { traitsOfStepKind } from "#core/journal/step-kinds";
 import { type ReplayedCode, replayCalls } from "../../api/services.ts";
-import { to } from "../../frame/place.ts";
-import { counted, shortId, visible } from "../../model/format.ts";
-import { Deed } from "../../parts/deed.tsx";
+import { linkTo } from "../../frame/place.ts";
+import { counted, escapeInvisible, shortId } from "../../model/format.ts";
+import { ActionButton } from "../../parts/deed.tsx";
 
 /**
  * A button that replays runs against other code, and shows which runs would break at which step.
@@ -28,13 +28,15 @@ export function ReplayCheck({
   };
   return (
     <div class="replay">
-      <Deed name={name} run={run} />
-      <div role="status">{report.value !== undefined && <Report report={report.value} />}</div>
+      <ActionButton name={name} run={run} />
+      <div role="status">
+        {report.value !== undefined && <ReplayReportView report={report.value} />}
+      </div>
     </div>
   );
 }
 
-export function Report({ report }: { readonly report: ReplayReport }) {
+export function ReplayReportView({ report }: { readonly report: ReplayReport }) {
   const { calls, failures, skipped, handlers, already_failing: old = 0 } = report;
   return (
     <>
@@ -46,7 +48,7 @@ export function Report({ report }: { readonly report: ReplayReport }) {
       </p>
       {handlers.flatMap(({ handler, problems }) =>
         problems.map((problem) => (
-          <Breakage
+          <ReplayProblemNotice
             key={`${handler} ${problem.kind} ${problem.problem}`}
             handler={handler}
             found={problem}
@@ -76,7 +78,7 @@ interface BreakageProps {
   readonly found: ReplayProblem;
 }
 
-export function Breakage({ handler, found }: BreakageProps) {
+export function ReplayProblemNotice({ handler, found }: BreakageProps) {
   const { count, kind, example, step, recorded, attempted, problem } = found;
   const sides = recorded && attempted && [wordsOf(recorded), wordsOf(attempted)];
   // If kind and name are equal, the steps differ in their values, which only the problem's text
@@ -88,10 +90,10 @@ export function Breakage({ handler, found }: BreakageProps) {
       <p>
         {handler !== undefined && (
           <>
-            <span class="users">{visible(handler)}</span>:{" "}
+            <span class="users">{escapeInvisible(handler)}</span>:{" "}
             {kind === undefined ? counted(count, "run") : countedAs(kind, count)}, such as{" "}
-            <a class="mono" href={to(pathOf(found))}>
-              {isSource ? visible(example) : shortId(example)}
+            <a class="mono" href={linkTo(pathOf(found))}>
+              {isSource ? escapeInvisible(example) : shortId(example)}
             </a>
             .{" "}
           </>
@@ -105,7 +107,7 @@ export function Breakage({ handler, found }: BreakageProps) {
       </p>
       <details open={!differs}>
         <summary class="soft">Details</summary>
-        <pre class="stack users">{problem.split("\n").map(visible).join("\n")}</pre>
+        <pre class="stack users">{problem.split("\n").map(escapeInvisible).join("\n")}</pre>
       </details>
     </div>
   );
@@ -117,5 +119,5 @@ function pathOf({ kind, example }: ReplayProblem): readonly string[] {
 }
 
 function wordsOf({ kind, name }: ReplayedStep): string {
-  return `${traitsOfStepKind(kind).word ?? kind} ${visible(name)}`.trim();
+  return `${traitsOfStepKind(kind).word ?? kind} ${escapeInvisible(name)}`.trim();
 }

@@ -1,9 +1,9 @@
 import type { DeadLetter } from "#core/api-types/events";
 import { listDeadLetters } from "../../api/events.ts";
-import { to } from "../../frame/place.ts";
+import { linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { counted, oneLine, shortenIds } from "../../model/format.ts";
-import { Problem } from "../../parts/sentence.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Ago } from "../../parts/time.tsx";
 import type { Deliveries } from "./deliveries.ts";
@@ -14,7 +14,7 @@ const COLUMNS: readonly Column<DeadLetter>[] = [
   [
     "Key",
     ({ id, key }) => (
-      <a class="users" href={to(["invocations", id])}>
+      <a class="users" href={linkTo(["invocations", id])}>
         {oneLine(shortenIds(key), 24)}
       </a>
     ),
@@ -27,13 +27,13 @@ const COLUMNS: readonly Column<DeadLetter>[] = [
 export function DeadLetters({ name, service, dead }: Deliveries) {
   const load = (signal: AbortSignal) => listDeadLetters(name, signal);
   const { value, problem } = useResource(name, load, () => EVERY_MS).state.value;
-  const all = to(["invocations"], { show: `failed,cancelled,killed service:${service}` });
+  const all = linkTo(["invocations"], { show: `failed,cancelled,killed service:${service}` });
   return (
     <>
       <h2 class="caption">
         <a href={all}>{counted(dead, "dead letter")}</a> of {name}, the oldest first
       </h2>
-      <Problem problem={problem} />
+      <LoadStatus problem={problem} />
       {value && (
         <Table label="Dead letters" rows={value} columns={COLUMNS} keyOf={({ id }) => id} />
       )}

@@ -63,6 +63,6 @@ export function describeDeliveries(all: readonly Deliveries[]): Sentence {
   return { strong: "No delivery fails", rest, tone: "plain" };
 }
 
-export function placeOf({ origin, kafka }: DestinationReply): string {
+export function destinationAddressOf({ origin, kafka }: DestinationReply): string {
   return origin ?? `Kafka, ${kafka?.cluster}/${kafka?.topic}`;
 }

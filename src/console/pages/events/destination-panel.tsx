@@ -1,23 +1,24 @@
 import type { EventRule } from "#core/api-types/events";
 import { resendDeadLetters, sendTestEvent } from "../../api/events.ts";
 import { startOperation } from "../../api/operations.ts";
-import { go, to } from "../../frame/place.ts";
-import { describeOccasions } from "../../model/event-rule.ts";
-import { counted, formatCount, visible } from "../../model/format.ts";
-import { Deed } from "../../parts/deed.tsx";
-import { type Deliveries, placeOf } from "./deliveries.ts";
+import { linkTo, navigate } from "../../frame/place.ts";
+import { describeTriggers } from "../../model/event-rule.ts";
+import { counted, escapeInvisible, formatCount } from "../../model/format.ts";
+import { ActionButton } from "../../parts/deed.tsx";
+import { type Deliveries, destinationAddressOf } from "./deliveries.ts";
 
 /** Shows one destination: its current error, its senders and its dead letters. */
 export function DestinationPanel(props: Deliveries & { readonly rules: readonly EventRule[] }) {
   const { name, service, error, backlog, failing, dead, rules } = props;
-  const runs = (states: string) => to(["invocations"], { show: `${states} service:${service}` });
+  const runs = (states: string) =>
+    linkTo(["invocations"], { show: `${states} service:${service}` });
   return (
     <aside class="sheet detail" aria-label="Destination">
       <h2>{name}</h2>
-      <p class="soft users">{placeOf(props)}</p>
+      <p class="soft users">{destinationAddressOf(props)}</p>
       {error !== undefined && (
         <p class="excerpt users" data-state="failing">
-          {visible(error)}
+          {escapeInvisible(error)}
         </p>
       )}
       <dl class="pairs">
@@ -30,7 +31,7 @@ export function DestinationPanel(props: Deliveries & { readonly rules: readonly 
         <dd>
           {rules.map((rule) => (
             <p key={rule.name}>
-              the rule <b>{rule.name}</b>, when {describeOccasions(rule)}
+              the rule <b>{rule.name}</b>, when {describeTriggers(rule)}
             </p>
           ))}
           handlers that call <code>{service}</code>
@@ -46,21 +47,21 @@ export function DestinationPanel(props: Deliveries & { readonly rules: readonly 
       </dl>
       <div class="buttons">
         {dead > 0 && (
-          <Deed
+          <ActionButton
             name={`Resend ${formatCount(dead)}`}
             warning="They keep their ids, and queue behind newer events."
             run={() => resendDeadLetters(name)}
           />
         )}
         {failing > 0 && (
-          <Deed
+          <ActionButton
             name="Retry now"
             run={() => startOperation({ verb: "resume", show: `failing service:${service}` })}
           />
         )}
-        <Deed
+        <ActionButton
           name="Send a test event"
-          run={async () => go(to(["invocations", await sendTestEvent(name)]))}
+          run={async () => navigate(linkTo(["invocations", await sendTestEvent(name)]))}
         />
       </div>
     </aside>

@@ -1,16 +1,21 @@
 import { getEventSettings } from "../../api/events.ts";
 import { getSummary } from "../../api/summary.ts";
 import { livePause } from "../../frame/neighbours.ts";
-import { go, place, to } from "../../frame/place.ts";
+import { currentView, linkTo, navigate } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { formatCount } from "../../model/format.ts";
-import { Mark } from "../../parts/mark.tsx";
-import { PageHead, Teach } from "../../parts/page-head.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
+import { EmptyState, PageHead } from "../../parts/page-head.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
-import { Indexing } from "../now/indexing.tsx";
+import { IndexingNotice } from "../now/indexing.tsx";
 import { DeadLetters } from "./dead-letters.tsx";
-import { type Deliveries, deliveriesOf, describeDeliveries, placeOf } from "./deliveries.ts";
+import {
+  type Deliveries,
+  deliveriesOf,
+  describeDeliveries,
+  destinationAddressOf,
+} from "./deliveries.ts";
 import { DestinationPanel } from "./destination-panel.tsx";
 
 const EVERY_MS = 10_000;
@@ -20,11 +25,11 @@ const COLUMNS: readonly Column<Deliveries>[] = [
     "Destination",
     (each) => (
       <>
-        <Mark state={each.state} />{" "}
-        <a class="ink" href={to(["events", each.name])}>
+        <StateIcon state={each.state} />{" "}
+        <a class="ink" href={linkTo(["events", each.name])}>
           <b>{each.name}</b>
         </a>{" "}
-        <span class="soft users">{placeOf(each)}</span>
+        <span class="soft users">{destinationAddressOf(each)}</span>
       </>
     ),
     "grows",
@@ -46,14 +51,14 @@ export function EventsPage() {
   const counts = useResource("summary", getSummary, livePause).state.value;
   const summary = counts.value;
   if (value === undefined || summary === undefined) {
-    return <Problem problem={problem ?? counts.problem} waitsFor="destinations" isPage />;
+    return <LoadStatus problem={problem ?? counts.problem} waitsFor="destinations" isPage />;
   }
   // Until the index is built, dead letters are not counted, and the page would wrongly report that
   // all is well.
-  if (summary.indexing !== null) return <Indexing indexing={summary.indexing} />;
+  if (summary.indexing !== null) return <IndexingNotice indexing={summary.indexing} />;
   const all = value.destinations.map((each) => deliveriesOf(each, summary));
   const chosen =
-    all.find(({ name }) => name === place.value.path[1]) ??
+    all.find(({ name }) => name === currentView.value.path[1]) ??
     all.find(({ state }) => state !== "succeeded") ??
     all[0];
   return (
@@ -62,12 +67,12 @@ export function EventsPage() {
         {...describeDeliveries(all)}
         lead="Stet retries each event until it is accepted, or becomes a dead letter."
       />
-      <Problem problem={problem ?? counts.problem} />
+      <LoadStatus problem={problem ?? counts.problem} />
       {chosen === undefined ? (
-        <Teach command="stet events destinations set billing --url https://example.com/hooks">
+        <EmptyState command="stet events destinations set billing --url https://example.com/hooks">
           Handlers and rules send events to a destination. This creates one, and prints its signing
           secret:
-        </Teach>
+        </EmptyState>
       ) : (
         <div class="split">
           <div>
@@ -78,7 +83,7 @@ export function EventsPage() {
               keyOf={({ name }) => name}
               stateOf={({ state }) => state}
               chosen={chosen}
-              choose={({ name }) => go(to(["events", name]), { replace: true })}
+              choose={({ name }) => navigate(linkTo(["events", name]), { replace: true })}
             />
             {chosen.dead > 0 && <DeadLetters {...chosen} />}
           </div>

@@ -1,17 +1,17 @@
 import { Fragment } from "preact";
 import type { PayloadSummary as AboutRow } from "#core/api-types/lists";
 import { findText, printWord, type TextPattern } from "#core/filter-words/index";
-import { to } from "../../frame/place.ts";
+import { linkTo } from "../../frame/place.ts";
 import { oneLine } from "../../model/format.ts";
-import { type Pair, pairsOf } from "../../model/payload-pairs.ts";
+import { type PayloadPair, pairsOf } from "../../model/payload-pairs.ts";
 
 /** Props with the search patterns to highlight. */
-export interface Searched {
+export interface SearchProps {
   readonly searched?: readonly TextPattern[] | undefined;
 }
 
 /** Shows user-supplied text with the search matches highlighted. */
-export function Marked({ text, searched = [] }: { readonly text: string } & Searched) {
+export function HighlightedText({ text, searched = [] }: { readonly text: string } & SearchProps) {
   const ends = [0, ...findText(text, searched).flat(), text.length];
   return (
     <>
@@ -24,16 +24,19 @@ export function Marked({ text, searched = [] }: { readonly text: string } & Sear
 }
 
 /** Shows names and values on one line. */
-export function Pairs({ pairs, searched }: { readonly pairs: readonly Pair[] } & Searched) {
+export function Pairs({
+  pairs,
+  searched,
+}: { readonly pairs: readonly PayloadPair[] } & SearchProps) {
   return (
     <>
       {pairs.map(({ name, value }, index) => (
         <Fragment key={index}>
           <span class="soft">
             {index > 0 && " · "}
-            <Marked text={oneLine(name)} searched={searched} />{" "}
+            <HighlightedText text={oneLine(name)} searched={searched} />{" "}
           </span>
-          <Marked text={oneLine(value)} searched={searched} />
+          <HighlightedText text={oneLine(value)} searched={searched} />
         </Fragment>
       ))}
     </>
@@ -44,10 +47,13 @@ export function Pairs({ pairs, searched }: { readonly pairs: readonly Pair[] } &
  * Shows the business fields of a run, or the beginning of its input. A search match is moved
  * forward, so that it stays visible.
  */
-export function About({ of, searched = [] }: { readonly of: Partial<AboutRow> } & Searched) {
+export function BusinessFields({
+  of,
+  searched = [],
+}: { readonly of: Partial<AboutRow> } & SearchProps) {
   const { about = [], input, found } = of;
   const own = about.length > 0 ? about : input ? pairsOf(input) : [];
-  const has = ({ name, value }: Pair) => findText(`${name} ${value}`, searched).length > 0;
+  const has = ({ name, value }: PayloadPair) => findText(`${name} ${value}`, searched).length > 0;
   const hits = found?.in === "input" ? [...own, ...pairsOf(found.text)] : [];
   const hit = hits.find(has);
   const others = own.filter((pair) => pair !== hit);
@@ -56,10 +62,10 @@ export function About({ of, searched = [] }: { readonly of: Partial<AboutRow> } 
 }
 
 /** Shows business fields as tags. Each tag links to a search for its value. */
-export function Fields({
+export function BusinessFieldTags({
   about,
   searched,
-}: { readonly about: AboutRow["about"] | undefined } & Searched) {
+}: { readonly about: AboutRow["about"] | undefined } & SearchProps) {
   return (
     <div class="about-tags">
       {about?.map(({ name, value }) => (
@@ -67,11 +73,11 @@ export function Fields({
           class="tag users"
           key={name}
           title="Find all runs with this value"
-          href={to(["invocations"], { show: printWord("contains", [value.replace(/…$/, "")]) })}
+          href={linkTo(["invocations"], { show: printWord("contains", [value.replace(/…$/, "")]) })}
         >
           {oneLine(name)}{" "}
           <b>
-            <Marked text={oneLine(value)} searched={searched} />
+            <HighlightedText text={oneLine(value)} searched={searched} />
           </b>
         </a>
       ))}

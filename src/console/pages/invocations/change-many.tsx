@@ -2,9 +2,9 @@ import { useSignal } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { OperationBody, OperationPreview, OperationVerb } from "#core/api-types/bulk";
 import { previewOperation, startOperation } from "../../api/operations.ts";
-import { show } from "../../frame/place.ts";
+import { setQuery } from "../../frame/place.ts";
 import { counted, formatCount } from "../../model/format.ts";
-import { Mark } from "../../parts/mark.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
 import { Target } from "../../parts/target.tsx";
 
 const VERBS: readonly (readonly [OperationVerb, string, string])[] = [
@@ -49,7 +49,7 @@ export function ChangeMany({ selection, onClose }: ChangeManyProps) {
     attempt(async () => {
       const { id } = await startOperation({ ...body, at_most: matching });
       onClose();
-      show({ operation: id });
+      setQuery({ operation: id });
     });
   const [, name = "", meaning = ""] = VERBS.find(([each]) => each === verb.value) ?? [];
   return (
@@ -114,7 +114,7 @@ function Preview({ preview, name, start }: PreviewProps) {
         ))}
         {examples.map((example) => (
           <li key={example.id}>
-            <Mark state={example.state} /> <Target of={example} />
+            <StateIcon state={example.state} /> <Target of={example} />
           </li>
         ))}
         {rest > examples.length && (

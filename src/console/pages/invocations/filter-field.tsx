@@ -1,16 +1,16 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useRef } from "preact/hooks";
-import { useKeys } from "../../frame/keys.ts";
-import { show } from "../../frame/place.ts";
+import { useShortcuts } from "../../frame/keys.ts";
+import { setQuery } from "../../frame/place.ts";
 import { oneLine } from "../../model/format.ts";
-import { asTyped, type ListWord, settleWords } from "../../model/list-words.ts";
+import { asTyped, type ListWord, normalizeFilter } from "../../model/list-words.ts";
 import { formatTime } from "../../parts/time.tsx";
 import { WordHelp } from "./word-help.tsx";
 
 /** Navigates to the list of runs that match these filter words. */
 export function showWords(words: string): void {
-  show({ show: settleWords(words, Date.now()), at: undefined }, false);
+  setQuery({ show: normalizeFilter(words, Date.now()), at: undefined }, false);
 }
 
 interface FilterFieldProps {
@@ -39,7 +39,9 @@ export function FilterField({ words, children }: FilterFieldProps) {
     write("");
     field.current?.blur();
   };
-  useKeys([{ key: "s", does: "search, or add a filter word", run: () => field.current?.focus() }]);
+  useShortcuts([
+    { key: "s", does: "search, or add a filter word", run: () => field.current?.focus() },
+  ]);
   return (
     <form
       class="sheet ask"

@@ -1,18 +1,18 @@
 import type { Signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { ListedInvocation } from "#core/api-types/lists";
-import { useKeys } from "../../frame/keys.ts";
-import { go, place, show, to } from "../../frame/place.ts";
+import { useShortcuts } from "../../frame/keys.ts";
+import { currentView, linkTo, navigate, setQuery } from "../../frame/place.ts";
 import { formatAge, formatDuration, oneLine, shortenIds } from "../../model/format.ts";
 import { pairsOf } from "../../model/payload-pairs.ts";
-import { Mark } from "../../parts/mark.tsx";
-import { Rows } from "../../parts/rows.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
+import { VirtualRows } from "../../parts/rows.tsx";
 import { isNarrow } from "../../parts/screen.ts";
 import { Target } from "../../parts/target.tsx";
 import { formatTime, now } from "../../parts/time.tsx";
-import { About, Marked, Pairs, type Searched } from "./about.tsx";
+import { BusinessFields, HighlightedText, Pairs, type SearchProps } from "./about.tsx";
 
-interface InvocationTableProps extends Searched {
+interface InvocationTableProps extends SearchProps {
   readonly rows: readonly ListedInvocation[];
   readonly hasMore: boolean;
   readonly readOn: () => Promise<void>;
@@ -33,7 +33,7 @@ let isReading = false;
 /** Lists runs, one line each, with their business fields and current status. */
 export function InvocationTable(props: InvocationTableProps) {
   const { rows, hasMore, readOn, picked, isRead, searched } = props;
-  const chosen = rows.findIndex(({ id }) => id === place.value.query.get("at"));
+  const chosen = rows.findIndex(({ id }) => id === currentView.value.query.get("at"));
   const pick = (): void => {
     const id = rows[chosen]?.id;
     if (id === undefined || picked === undefined) return;
@@ -41,7 +41,9 @@ export function InvocationTable(props: InvocationTableProps) {
     if (!next.delete(id)) next.add(id);
     picked.value = next;
   };
-  useKeys(picked === undefined ? [] : [{ key: "x", does: "choose the row, or not", run: pick }]);
+  useShortcuts(
+    picked === undefined ? [] : [{ key: "x", does: "choose the row, or not", run: pick }],
+  );
   useEffect(() => {
     if (isRead !== undefined) isRead.value = chosen > 0;
   }, [chosen > 0]);
@@ -55,7 +57,7 @@ export function InvocationTable(props: InvocationTableProps) {
     </>
   );
   return (
-    <Rows
+    <VirtualRows
       label="Runs"
       class={`runs ${rows.some(({ about }) => about) ? "" : "bare"}`}
       rows={rows}
@@ -63,8 +65,8 @@ export function InvocationTable(props: InvocationTableProps) {
       head={isNarrow.value ? undefined : head}
       headHeight={ROW}
       chosen={chosen}
-      choose={({ id }) => show({ at: id })}
-      open={({ id }) => go(to(["invocations", id]))}
+      choose={({ id }) => setQuery({ at: id })}
+      open={({ id }) => navigate(linkTo(["invocations", id]))}
       onShown={(first, end) => {
         if (isRead !== undefined) isRead.value = first > 0 || chosen > 0;
         if (!hasMore || isReading || end + AHEAD < rows.length) return;
@@ -84,7 +86,7 @@ export function InvocationTable(props: InvocationTableProps) {
   );
 }
 
-interface RowProps extends Searched {
+interface RowProps extends SearchProps {
   readonly row: ListedInvocation;
 }
 
@@ -93,13 +95,13 @@ function InvocationRow({ row, searched, isPicked }: RowProps & { readonly isPick
   return (
     <>
       <span class="what">
-        {isPicked ? <b class="picked">✓</b> : <Mark state={state} />}
-        <a href={to(["invocations", id])} tabIndex={-1}>
-          <Target of={row} write={(text) => <Marked text={text} searched={searched} />} />
+        {isPicked ? <b class="picked">✓</b> : <StateIcon state={state} />}
+        <a href={linkTo(["invocations", id])} tabIndex={-1}>
+          <Target of={row} write={(text) => <HighlightedText text={text} searched={searched} />} />
         </a>
       </span>
       <span class="about users">
-        <About of={row} searched={searched} />
+        <BusinessFields of={row} searched={searched} />
       </span>
       <span class="says users" data-state={state}>
         <Says row={row} searched={searched} />
@@ -132,7 +134,7 @@ function Says({ row, searched }: RowProps) {
   return (
     <span class={isError || state === "paused" ? "toned" : "soft"}>
       {isError && step && <b>{oneLine(step)}: </b>}
-      <Marked text={text} searched={searched} />
+      <HighlightedText text={text} searched={searched} />
     </span>
   );
 }

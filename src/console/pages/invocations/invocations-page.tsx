@@ -1,27 +1,27 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useLayoutEffect, useMemo } from "preact/hooks";
 import type { InvocationList } from "#core/api-types/lists";
-import { flip } from "../../frame/flip.ts";
-import { useKeys } from "../../frame/keys.ts";
-import { place, show, to } from "../../frame/place.ts";
+import { toggle } from "../../frame/flip.ts";
+import { useShortcuts } from "../../frame/keys.ts";
+import { currentView, linkTo, setQuery } from "../../frame/place.ts";
 import { counted, formatCount } from "../../model/format.ts";
 import {
   asTyped,
   type ListWord,
-  searchedIn,
-  settleWords,
+  normalizeFilter,
+  searchPatternsOf,
   wordsOf,
 } from "../../model/list-words.ts";
 import { SaveView } from "../../parts/save-view.tsx";
 import { isNarrow } from "../../parts/screen.ts";
-import { Problem } from "../../parts/sentence.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { Sparkline } from "../../parts/sparkline.tsx";
-import { Indexing } from "../now/indexing.tsx";
+import { IndexingNotice } from "../now/indexing.tsx";
 import { RunPage } from "../run/run-page.tsx";
 import { ChangeMany } from "./change-many.tsx";
 import { FilterField } from "./filter-field.tsx";
 import { InvocationTable } from "./invocation-table.tsx";
-import { ListTitle, Order, StateBar } from "./list-head.tsx";
+import { ListTitle, SortSelect, StateBar } from "./list-head.tsx";
 import { OperationLine } from "./operation-line.tsx";
 import { RunPreview } from "./run-preview.tsx";
 import { useList } from "./use-list.ts";
@@ -31,7 +31,7 @@ const BARS_MIN = 12;
 
 /** The runs page: lists the runs that match the filter, or shows a single run. */
 export function InvocationsPage() {
-  const [, id] = place.value.path;
+  const [, id] = currentView.value.path;
   return id === undefined ? <InvocationListPage /> : <RunPage id={id} />;
 }
 
@@ -40,19 +40,19 @@ export function InvocationsPage() {
  * same tomorrow.
  */
 function useFilter(): string {
-  const given = place.value.query.get("show") ?? "";
-  const filter = useMemo(() => settleWords(given, Date.now()), [given]);
+  const given = currentView.value.query.get("show") ?? "";
+  const filter = useMemo(() => normalizeFilter(given, Date.now()), [given]);
   useEffect(() => {
-    if (filter !== given) show({ show: filter });
+    if (filter !== given) setQuery({ show: filter });
   }, [given]);
   return filter;
 }
 
 function InvocationListPage() {
-  const { query } = place.value;
+  const { query } = currentView.value;
   const [filter, sort, at] = [useFilter(), query.get("sort") ?? undefined, query.get("at")];
   const words = useMemo(() => wordsOf(filter), [filter]);
-  const searched = searchedIn(words);
+  const searched = searchPatternsOf(words);
   const picked = useSignal<ReadonlySet<string>>(new Set());
   const isChanging = useSignal(false);
   const isRead = useSignal(false);
@@ -66,16 +66,16 @@ function InvocationListPage() {
   // first result may change until it is complete.
   const first = answer?.indexing === null ? rows[0] : undefined;
   useLayoutEffect(() => {
-    if (searched.length > 0 && at === null && !isNarrow.value && first) show({ at: first.id });
+    if (searched.length > 0 && at === null && !isNarrow.value && first) setQuery({ at: first.id });
   }, [filter, first === undefined]);
   const ids = [...picked.value];
   const leave = (): void => {
-    if (!isChanging.value && ids.length === 0) show({ at: undefined });
+    if (!isChanging.value && ids.length === 0) setQuery({ at: undefined });
     isChanging.value = false;
     picked.value = new Set();
   };
-  useKeys([
-    { key: ".", does: "change these runs", run: () => flip(isChanging) },
+  useShortcuts([
+    { key: ".", does: "change these runs", run: () => toggle(isChanging) },
     { key: "Escape", does: "close what is open", run: leave },
   ]);
   const operation = query.get("operation");
@@ -95,7 +95,7 @@ function InvocationListPage() {
               type="button"
               title="Resume, cancel, restart: ."
               aria-expanded={isChanging.value}
-              onClick={() => flip(isChanging)}
+              onClick={() => toggle(isChanging)}
             >
               {ids.length > 0
                 ? `Change the ${counted(ids.length, "chosen run")}…`
@@ -107,11 +107,11 @@ function InvocationListPage() {
       </div>
       <FilterField words={words}>
         {counts.length > BARS_MIN && <Sparkline counts={counts} label="When Stet accepted them" />}
-        <Order sort={sort} />
+        <SortSelect sort={sort} />
       </FilterField>
       {problem === undefined && <StateBar words={words} answer={answer} />}
-      <Indexing indexing={answer?.indexing ?? null} />
-      <Problem problem={problem} {...(answer === undefined ? { waitsFor: "runs" } : {})} />
+      <IndexingNotice indexing={answer?.indexing ?? null} />
+      <LoadStatus problem={problem} {...(answer === undefined ? { waitsFor: "runs" } : {})} />
       {answer?.search_notice !== undefined &&
         words.some(({ term }) => term?.field === "contains") && (
           <p class="notice">{answer.search_notice}</p>
@@ -121,7 +121,7 @@ function InvocationListPage() {
         <ChangeMany
           key={`${filter} ${ids.length}`}
           selection={ids.length > 0 ? { ids } : { show: filter || "unfinished" }}
-          onClose={() => flip(isChanging)}
+          onClose={() => toggle(isChanging)}
         />
       )}
       {answer !== undefined && (
@@ -166,16 +166,16 @@ function Nothing({
   if (answer.total === 0) {
     return (
       <p class="sheet empty">
-        Nothing has run here yet. <a href={to([])}>Make a first call</a>
+        Nothing has run here yet. <a href={linkTo([])}>Make a first call</a>
       </p>
     );
   }
   return (
     <div class="sheet empty">
       <p>
-        No run matches. <a href={to(["invocations"])}>Show all</a>
+        No run matches. <a href={linkTo(["invocations"])}>Show all</a>
       </p>
-      {searchedIn(words).length > 0 && (
+      {searchPatternsOf(words).length > 0 && (
         <p class="small">
           Stet searches the first 4 KiB of each input and result, for as long as their service keeps
           them.

@@ -1,9 +1,9 @@
 import { plural } from "#base/plural";
 import type { InvocationList } from "#core/api-types/lists";
 import { SORTS, type Sort, STATES, type State } from "#core/filter-words/index";
-import { show } from "../../frame/place.ts";
+import { setQuery } from "../../frame/place.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
-import { allowsState, type ListWord, searchedIn, withState } from "../../model/list-words.ts";
+import { allowsState, type ListWord, searchPatternsOf, withState } from "../../model/list-words.ts";
 import { showWords } from "./filter-field.tsx";
 
 interface HeadProps {
@@ -16,7 +16,7 @@ export function ListTitle({ words, answer }: HeadProps) {
   if (answer === undefined) return <h1 class="soft">Runs</h1>;
   const { count, total } = answer;
   const [state, ...others] = STATES.filter((each) => allowsState(words, each));
-  const [text, ...more] = searchedIn(words);
+  const [text, ...more] = searchPatternsOf(words);
   const hasOthers = words.some(({ term }) => term?.field !== "state" || others.length > 0);
   const verb = text === undefined || more.length > 0 ? hasOthers && "match" : "contain";
   return (
@@ -91,7 +91,7 @@ const SORT_NAMES: Readonly<Record<Sort, string>> = {
   tries: "most attempts",
 };
 
-export function Order({ sort }: { readonly sort: string | undefined }) {
+export function SortSelect({ sort }: { readonly sort: string | undefined }) {
   return (
     <select
       class="order"
@@ -99,7 +99,7 @@ export function Order({ sort }: { readonly sort: string | undefined }) {
       value={sort ?? SORTS[0]}
       onChange={(event) => {
         const { value } = event.currentTarget;
-        show({ sort: value === SORTS[0] ? undefined : value, at: undefined });
+        setQuery({ sort: value === SORTS[0] ? undefined : value, at: undefined });
       }}
     >
       {SORTS.map((each) => (

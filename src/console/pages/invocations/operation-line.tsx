@@ -1,10 +1,10 @@
 import type { Operation } from "#core/api-types/bulk";
 import { getOperation, stopOperation } from "../../api/operations.ts";
-import { show, to } from "../../frame/place.ts";
+import { linkTo, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { formatCount } from "../../model/format.ts";
-import { Deed } from "../../parts/deed.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { ActionButton } from "../../parts/deed.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 
 const EVERY_MS = 500;
 const OVER = new Set(["done", "stopped", "failed"]);
@@ -17,7 +17,7 @@ export function OperationLine({ id }: { readonly id: string }) {
     (operation) => (OVER.has(operation.state) ? undefined : EVERY_MS),
   );
   const { value, problem } = state.value;
-  if (value === undefined) return <Problem problem={problem} />;
+  if (value === undefined) return <LoadStatus problem={problem} />;
   const { tried, matching, changed, refusals, failed_show } = value;
   const refused = tried - changed;
   const reasons = refusals.map(({ reason }) => reason).join("; ");
@@ -28,11 +28,11 @@ export function OperationLine({ id }: { readonly id: string }) {
         <progress max={Math.max(1, matching)} value={tried} />
         {formatCount(tried)} of {formatCount(matching)}
         {OVER.has(value.state) ? (
-          <button type="button" class="plain" onClick={() => show({ operation: undefined })}>
+          <button type="button" class="plain" onClick={() => setQuery({ operation: undefined })}>
             Close
           </button>
         ) : (
-          <Deed name="Stop" run={() => stopOperation(id).then(refresh)} />
+          <ActionButton name="Stop" run={() => stopOperation(id).then(refresh)} />
         )}
       </p>
       {value.problem !== null && <p class="tone-failed users">{value.problem}</p>}
@@ -40,7 +40,7 @@ export function OperationLine({ id }: { readonly id: string }) {
         <p>
           {formatCount(refused)} were refused: {reasons}{" "}
           {failed_show !== null && (
-            <a href={to(["invocations"], { show: failed_show })}>Show them</a>
+            <a href={linkTo(["invocations"], { show: failed_show })}>Show them</a>
           )}
         </p>
       )}

@@ -2,19 +2,25 @@ import { useEffect } from "preact/hooks";
 import type { ListedInvocation } from "#core/api-types/lists";
 import type { InvocationView } from "#core/api-types/views";
 import type { TextPattern } from "#core/filter-words/index";
-import { glimpseRun, type RunGlimpse } from "../../api/run-glimpse.ts";
-import { show, to } from "../../frame/place.ts";
+import { getRunExcerpt, type RunExcerpt } from "../../api/run-glimpse.ts";
+import { linkTo, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { formatAge, formatDuration, oneLine, shortId, visible } from "../../model/format.ts";
+import {
+  escapeInvisible,
+  formatAge,
+  formatDuration,
+  oneLine,
+  shortId,
+} from "../../model/format.ts";
 import type { Payload } from "../../model/step.ts";
-import { Mark } from "../../parts/mark.tsx";
-import { Problem, SentenceParts } from "../../parts/sentence.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
+import { LoadStatus, SentenceParts } from "../../parts/sentence.tsx";
 import { Target } from "../../parts/target.tsx";
 import { now, Time } from "../../parts/time.tsx";
-import { wordsFor } from "../objects/key-line.tsx";
+import { objectFilterOf } from "../objects/key-line.tsx";
 import { CompleteWait } from "../run/complete-wait.tsx";
 import { RunActions } from "../run/run-actions.tsx";
-import { Fields, Marked, type Searched } from "./about.tsx";
+import { BusinessFieldTags, HighlightedText, type SearchProps } from "./about.tsx";
 
 interface RunPreviewProps {
   readonly id: string;
@@ -25,13 +31,13 @@ interface RunPreviewProps {
 }
 
 const RENEW_MS = 2_000;
-const TITLE_ROOM = 60;
+const TITLE_CHARACTERS = 60;
 
 /** Shows a summary of the selected run beside the list, with its actions. */
 export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps) {
   const { state, refresh } = useResource(
     `${id} ${seesPayloads}`,
-    (signal) => glimpseRun(id, seesPayloads, signal),
+    (signal) => getRunExcerpt(id, seesPayloads, signal),
     ({ run }) => (run.ended_at === null ? RENEW_MS : undefined),
   );
   const { value, problem } = state.value;
@@ -46,15 +52,15 @@ export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps)
   return (
     <aside class="sheet detail preview" aria-label="Selected run" aria-busy={!glimpse && !problem}>
       <header>
-        <h2>{known && <Target of={known} room={TITLE_ROOM} />}</h2>
-        <a class="button" href={to(["invocations", id])}>
+        <h2>{known && <Target of={known} charactersMax={TITLE_CHARACTERS} />}</h2>
+        <a class="button" href={linkTo(["invocations", id])}>
           Open <kbd>Enter</kbd>
         </a>
         <button
           type="button"
           aria-label="Close"
           title="Esc"
-          onClick={() => show({ at: undefined })}
+          onClick={() => setQuery({ at: undefined })}
         >
           ×
         </button>
@@ -65,7 +71,7 @@ export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps)
           {run?.called_by && (
             <>
               {" by "}
-              <a href={to(["invocations", run.called_by.id])}>
+              <a href={linkTo(["invocations", run.called_by.id])}>
                 <Target of={run.called_by} />
               </a>
             </>
@@ -76,8 +82,8 @@ export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps)
           </span>
         </p>
       )}
-      <Fields about={row?.about} searched={searched} />
-      <Problem problem={problem} {...(run === undefined && { waitsFor: "the run" })} />
+      <BusinessFieldTags about={row?.about} searched={searched} />
+      <LoadStatus problem={problem} {...(run === undefined && { waitsFor: "the run" })} />
       {glimpse && run && (
         <div data-state={run.state}>
           <SentenceParts parts={run.sentence} tone="plain" />
@@ -107,8 +113,8 @@ function KeyQueue({ run }: { readonly run: InvocationView }) {
   const [wait] = run.waiting_for;
   const holder = wait?.kind === "lock" ? wait.holder : null;
   if (run.key === null || (holder === null && !("behind" in run && run.behind))) return null;
-  const words = `unfinished ${wordsFor({ ...run, key: run.key })}`;
-  const queue = (at: string) => to(["invocations"], { show: words, sort: "oldest", at });
+  const words = `unfinished ${objectFilterOf({ ...run, key: run.key })}`;
+  const queue = (at: string) => linkTo(["invocations"], { show: words, sort: "oldest", at });
   return (
     <p class="buttons small">
       {holder && <a href={queue(holder.id)}>Show the holder of the key</a>}
@@ -118,7 +124,7 @@ function KeyQueue({ run }: { readonly run: InvocationView }) {
 }
 
 /** Shows the last steps of a run, each with a bar for its duration. */
-function Steps({ run, steps, hasEarlierSteps }: RunGlimpse) {
+function Steps({ run, steps, hasEarlierSteps }: RunExcerpt) {
   const untilMs = run.ended_at === null ? now.value : Date.parse(run.ended_at);
   const startMs = steps[0]?.startMs ?? 0;
   const spanMs = Math.max(1, ...steps.map(({ endMs = untilMs }) => endMs - startMs));
@@ -131,7 +137,7 @@ function Steps({ run, steps, hasEarlierSteps }: RunGlimpse) {
         const tookMs = (endMs ?? untilMs) - fromMs;
         return (
           <li key={index} data-state={state}>
-            <Mark state={state} />
+            <StateIcon state={state} />
             <span class="users">
               {(kind !== "run" || name === "") && <span class="soft">{kind} </span>}
               {endMs === undefined ? <b>{oneLine(name)}</b> : oneLine(name)}
@@ -152,7 +158,7 @@ function Steps({ run, steps, hasEarlierSteps }: RunGlimpse) {
   );
 }
 
-interface ExcerptProps extends Searched {
+interface ExcerptProps extends SearchProps {
   readonly title: string;
   readonly payload: Payload | undefined;
 }
@@ -171,7 +177,7 @@ function Excerpt({ title, payload, searched }: ExcerptProps) {
             box.scrollTop = mark.offsetTop - box.clientHeight / 2;
         }}
       >
-        <Marked text={visible(payload.text)} searched={searched} />
+        <HighlightedText text={escapeInvisible(payload.text)} searched={searched} />
         {!payload.isWhole && "…"}
       </pre>
     </>

@@ -1,12 +1,17 @@
 import { useSignal } from "@preact/signals";
-import { getLimits, type Limits, QUEUES_SHOWN, type Rule } from "../../api/limits.ts";
-import { useKeys } from "../../frame/keys.ts";
-import { place, show, to } from "../../frame/place.ts";
+import {
+  type FlowControlOverview,
+  type FlowRule,
+  getFlowControlOverview,
+  QUEUES_SHOWN,
+} from "../../api/limits.ts";
+import { useShortcuts } from "../../frame/keys.ts";
+import { currentView, linkTo, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { counted, formatCount, oneLine } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
-import { PageHead, Teach } from "../../parts/page-head.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { EmptyState, PageHead } from "../../parts/page-head.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Warnings } from "../../parts/warnings.tsx";
 import { QueueTable } from "./queue-table.tsx";
@@ -25,7 +30,7 @@ const USUAL_MS_MAX = 10_000;
 
 /** The limits page: shows the flow-control rules, their usage, and the queues of waiting calls. */
 export function LimitsPage() {
-  const { state, refresh } = useResource("limits", getLimits, ({ tookMs }) =>
+  const { state, refresh } = useResource("limits", getFlowControlOverview, ({ tookMs }) =>
     Math.max(EVERY_MS, Math.min(USUAL_MS_MAX, tookMs * USUAL_REST_FACTOR), tookMs * REST_FACTOR),
   );
   const warnings = useSignal<readonly string[] | undefined>(undefined);
@@ -33,11 +38,11 @@ export function LimitsPage() {
     warnings.value = texts;
     refresh();
   };
-  const add = () => show({ rule: undefined, new: "yes" });
-  useKeys([{ key: "n", does: "add a rule", run: add }]);
+  const add = () => setQuery({ rule: undefined, new: "yes" });
+  useShortcuts([{ key: "n", does: "add a rule", run: add }]);
   const { value, problem } = state.value;
-  if (value === undefined) return <Problem problem={problem} waitsFor="limits" isPage />;
-  const { query } = place.value;
+  if (value === undefined) return <LoadStatus problem={problem} waitsFor="limits" isPage />;
+  const { query } = currentView.value;
   const { rules, usages, queues } = value;
   const named = rules.find(({ pattern, written }) =>
     [pattern, written].includes(query.get("rule") ?? ""),
@@ -50,16 +55,16 @@ export function LimitsPage() {
           New rule
         </button>
       </PageHead>
-      <Problem problem={problem} />
+      <LoadStatus problem={problem} />
       <Warnings texts={warnings.value} />
       <div class="split">
         <div>
           <h2 class="caption">Rules</h2>
           {rules.length === 0 ? (
-            <Teach command="stet rules set 'tenants/*' --concurrency 10">
+            <EmptyState command="stet rules set 'tenants/*' --concurrency 10">
               Any number of calls may run at a time. A rule limits those of a scope, or of each of
               its limit keys:
-            </Teach>
+            </EmptyState>
           ) : (
             <Table
               label="Rules"
@@ -67,7 +72,7 @@ export function LimitsPage() {
               keyOf={({ pattern }) => pattern}
               stateOf={(rule) => (usageOf(rule, value).held > 0 ? "failing" : undefined)}
               chosen={chosen}
-              choose={({ pattern }) => show({ rule: pattern, new: undefined })}
+              choose={({ pattern }) => setQuery({ rule: pattern, new: undefined })}
               columns={columnsOf(value)}
             />
           )}
@@ -89,13 +94,13 @@ export function LimitsPage() {
   );
 }
 
-function columnsOf(limits: Limits): readonly Column<Rule>[] {
+function columnsOf(limits: FlowControlOverview): readonly Column<FlowRule>[] {
   return [
     [
       "Scope / limit key",
       ({ pattern, written = pattern, description = "" }) => (
         <>
-          <a class="ink" href={to(["limits"], { rule: pattern })}>
+          <a class="ink" href={linkTo(["limits"], { rule: pattern })}>
             <b>{oneLine(written)}</b>
           </a>{" "}
           <span class="soft users">{oneLine(description)}</span>
@@ -109,7 +114,13 @@ function columnsOf(limits: Limits): readonly Column<Rule>[] {
 }
 
 /** Shows the usage of a rule's slots, and of each of its rates and budgets. */
-function InUse({ rule, limits }: { readonly rule: Rule; readonly limits: Limits }) {
+function InUse({
+  rule,
+  limits,
+}: {
+  readonly rule: FlowRule;
+  readonly limits: FlowControlOverview;
+}) {
   const { pattern, disabled, concurrency, rates = [], budgets = [] } = rule;
   const names = disabled ? [] : [...rates, ...budgets];
   const amounts = limits.usage.rules.find((use) => use.pattern === pattern)?.amounts;
@@ -131,7 +142,7 @@ function InUse({ rule, limits }: { readonly rule: Rule; readonly limits: Limits 
   );
 }
 
-function usageOf({ pattern }: Rule, { usages }: Limits) {
+function usageOf({ pattern }: FlowRule, { usages }: FlowControlOverview) {
   const all = usages.find((usage) => usage.pattern === pattern && usage.name === undefined);
   const waiting = Number(all?.waiting ?? 0);
   return { running: all?.running ?? 0, waiting, held: all?.held ?? waiting };
@@ -140,13 +151,13 @@ function usageOf({ pattern }: Rule, { usages }: Limits) {
 /**
  * Returns the rule for which the most calls are waiting, or undefined if no call waits for a rule.
  */
-function fullest(limits: Limits): Rule | undefined {
-  const waitingFor = (rule: Rule) => usageOf(rule, limits).held;
+function fullest(limits: FlowControlOverview): FlowRule | undefined {
+  const waitingFor = (rule: FlowRule) => usageOf(rule, limits).held;
   const reached = limits.rules.filter((rule) => waitingFor(rule) > 0);
   return reached.sort((left, right) => waitingFor(right) - waitingFor(left))[0];
 }
 
-function describe(limits: Limits): Sentence & { readonly lead: string } {
+function describe(limits: FlowControlOverview): Sentence & { readonly lead: string } {
   const { rules, queues } = limits;
   const total = Number(queues[0]?.total ?? 0);
   const paused = new Set(queues.flatMap(({ id, isPaused }) => (isPaused ? id : []))).size;

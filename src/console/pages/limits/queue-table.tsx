@@ -1,13 +1,13 @@
 import { printWord } from "#core/filter-words/index";
-import { type Queue, switchQueue } from "../../api/limits.ts";
-import { to } from "../../frame/place.ts";
+import { type QueueRow, switchQueue } from "../../api/limits.ts";
+import { linkTo } from "../../frame/place.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
-import { Deed } from "../../parts/deed.tsx";
-import { Meter, Table } from "../../parts/table.tsx";
+import { ActionButton } from "../../parts/deed.tsx";
+import { Gauge, Table } from "../../parts/table.tsx";
 import { Ago } from "../../parts/time.tsx";
 
 interface QueueTableProps {
-  readonly queues: readonly Queue[];
+  readonly queues: readonly QueueRow[];
   /**
    * Whether anything waits for a limit. This includes permits and retries, which the table does not
    * list.
@@ -25,7 +25,7 @@ export function QueueTable({ queues, isLimited, onChange }: QueueTableProps) {
     return <p class="sheet empty">{text}</p>;
   }
   const longest = queues[0]?.waiting ?? 1;
-  const stateOf = ({ isPaused }: Queue) => (isPaused ? "paused" : "queued");
+  const stateOf = ({ isPaused }: QueueRow) => (isPaused ? "paused" : "queued");
   return (
     <Table
       label="Queues"
@@ -46,9 +46,9 @@ export function QueueTable({ queues, isLimited, onChange }: QueueTableProps) {
         [
           "Waiting",
           (queue) => (
-            <Meter value={queue.waiting} of={longest} state={stateOf(queue)}>
+            <Gauge value={queue.waiting} of={longest} state={stateOf(queue)}>
               {queue.service === undefined ? "–" : formatCount(queue.waiting)}
-            </Meter>
+            </Gauge>
           ),
         ],
         ["Oldest", ({ oldest }) => oldest && <Ago at={oldest} />, "number extra soft"],
@@ -56,7 +56,7 @@ export function QueueTable({ queues, isLimited, onChange }: QueueTableProps) {
           "",
           ({ id, isPaused, queue_count = 1 }) =>
             queue_count === 1 && (
-              <Deed
+              <ActionButton
                 name={isPaused ? "Resume" : "Pause"}
                 run={() => switchQueue(id, isPaused ? "resume" : "pause").then(onChange)}
               />
@@ -68,13 +68,13 @@ export function QueueTable({ queues, isLimited, onChange }: QueueTableProps) {
   );
 }
 
-function Name({ id, service, key, handler, scope, limit_key: limitKey }: Queue) {
+function Name({ id, service, key, handler, scope, limit_key: limitKey }: QueueRow) {
   if (service === undefined) return <code>{id}</code>;
   const words = Object.entries({ service, key, handler, scope }).flatMap(([name, value]) =>
     value === undefined ? [] : [printWord(name, [value])],
   );
   return (
-    <a class="ink users" href={to(["invocations"], { show: ["queued", ...words].join(" ") })}>
+    <a class="ink users" href={linkTo(["invocations"], { show: ["queued", ...words].join(" ") })}>
       <b>{oneLine(service)}</b>
       {` / ${oneLine(key ?? handler ?? "")} `}
       {scope !== undefined && (
@@ -88,10 +88,10 @@ function Name({ id, service, key, handler, scope, limit_key: limitKey }: Queue) 
  * Shows why a queue's oldest call waits. It omits the times, which go stale because the server
  * reuses its sentences while nothing changes.
  */
-function Reason({ first, reason }: Queue) {
+function Reason({ first, reason }: QueueRow) {
   if (first === undefined || reason === undefined) return null;
   return (
-    <a class="soft small users subline" href={to(["invocations", first])}>
+    <a class="soft small users subline" href={linkTo(["invocations", first])}>
       Oldest call: {oneLine(reason.split(", since ")[0] ?? "")}
     </a>
   );

@@ -1,16 +1,16 @@
-import { deleteRule, putRule, type Rule, type Usage } from "../../api/limits.ts";
+import { deleteRule, type FlowRule, putRule, type RuleUsageRow } from "../../api/limits.ts";
 import { takeFocus } from "../../frame/focus.ts";
-import { show } from "../../frame/place.ts";
-import { formatCount, visible } from "../../model/format.ts";
-import { Deed } from "../../parts/deed.tsx";
+import { setQuery } from "../../frame/place.ts";
+import { escapeInvisible, formatCount } from "../../model/format.ts";
+import { ActionButton } from "../../parts/deed.tsx";
 import { Form } from "../../parts/form.tsx";
-import { Meter } from "../../parts/table.tsx";
+import { Gauge } from "../../parts/table.tsx";
 import { FlowFields, readFlowFields } from "./flow-fields.tsx";
 
 interface RulePanelProps {
   /** Undefined while the user creates a new rule. */
-  readonly rule: Rule | undefined;
-  readonly usages: readonly Usage[];
+  readonly rule: FlowRule | undefined;
+  readonly usages: readonly RuleUsageRow[];
   readonly onChange: (warnings?: readonly string[]) => void;
 }
 
@@ -24,13 +24,13 @@ export function RulePanel({ rule, usages, onChange }: RulePanelProps) {
       { disabled: false, ...rule, pattern, concurrency, description },
       readFlowFields(text),
     );
-    show({ rule: pattern, new: undefined });
+    setQuery({ rule: pattern, new: undefined });
     onChange(warnings);
   };
   const used = usages.filter(({ pattern, name }) => pattern === rule?.pattern && name);
   return (
     <aside class="sheet detail below-caption" aria-label="Rule">
-      <h2 class="users">{visible(rule?.written ?? rule?.pattern ?? "New rule")}</h2>
+      <h2 class="users">{escapeInvisible(rule?.written ?? rule?.pattern ?? "New rule")}</h2>
       <p class="soft">
         {rule === undefined ? "The most specific rule applies; * stands for each." : effectOf(rule)}
       </p>
@@ -82,14 +82,17 @@ export function RulePanel({ rule, usages, onChange }: RulePanelProps) {
   );
 }
 
-function Changes({ rule, onChange }: Pick<RulePanelProps, "onChange"> & { readonly rule: Rule }) {
+function Changes({
+  rule,
+  onChange,
+}: Pick<RulePanelProps, "onChange"> & { readonly rule: FlowRule }) {
   return (
     <>
-      <Deed
+      <ActionButton
         name={rule.disabled ? "Enable" : "Disable"}
         run={() => putRule({ ...rule, disabled: !rule.disabled }).then(onChange)}
       />
-      <Deed
+      <ActionButton
         name="Delete"
         isGrave
         warning="Calls that wait for it start at once."
@@ -99,7 +102,7 @@ function Changes({ rule, onChange }: Pick<RulePanelProps, "onChange"> & { readon
   );
 }
 
-function effectOf({ pattern, concurrency, disabled, rates = [], budgets = [] }: Rule): string {
+function effectOf({ pattern, concurrency, disabled, rates = [], budgets = [] }: FlowRule): string {
   if (disabled) return "This rule is disabled, and limits nothing.";
   const kind = pattern.includes("/") ? "limit key" : "scope";
   const whose = pattern.includes("*") ? `Each matching ${kind}` : `This ${kind}`;
@@ -109,8 +112,8 @@ function effectOf({ pattern, concurrency, disabled, rates = [], budgets = [] }: 
   return `${whose} may run ${formatCount(concurrency)} at a time${within && `, ${within}`}.`;
 }
 
-interface UsageProps extends Pick<Usage, "running" | "waiting"> {
-  readonly rule: Rule;
+interface UsageProps extends Pick<RuleUsageRow, "running" | "waiting"> {
+  readonly rule: FlowRule;
 }
 
 export function UsageMeter({ rule: { concurrency, disabled }, running, waiting }: UsageProps) {
@@ -118,8 +121,8 @@ export function UsageMeter({ rule: { concurrency, disabled }, running, waiting }
     return <span class="soft">{disabled ? "disabled" : "any number"}</span>;
   }
   return (
-    <Meter value={running} of={concurrency} state={waiting > 0 ? "failing" : "running"}>
+    <Gauge value={running} of={concurrency} state={waiting > 0 ? "failing" : "running"}>
       {formatCount(running)} of {formatCount(concurrency)}
-    </Meter>
+    </Gauge>
   );
 }

@@ -1,15 +1,15 @@
 import type { LevelUse, LimitUsage, QuotaUsage } from "#core/api-types/limits";
 import { unhashPath } from "#core/model/rule-pattern";
-import type { Rule } from "../../api/limits.ts";
-import { to } from "../../frame/place.ts";
+import type { FlowRule } from "../../api/limits.ts";
+import { linkTo } from "../../frame/place.ts";
 import { formatCount, oneLine, shortenIds } from "../../model/format.ts";
 import { Sparkline } from "../../parts/sparkline.tsx";
-import { type Column, Meter, Table } from "../../parts/table.tsx";
+import { type Column, Gauge, Table } from "../../parts/table.tsx";
 import { Ago } from "../../parts/time.tsx";
 
 interface UsageProps {
   readonly usage: LimitUsage;
-  readonly rule: Rule;
+  readonly rule: FlowRule;
 }
 
 /** Shows a rule's usage over the last minutes, and at each of its busiest levels. */
@@ -98,7 +98,7 @@ function LevelName({ path, cause, back_off, resets_at, running, holders = [] }: 
         </span>
       )}
       {holders.map(({ id, target, kind, lease_until, doing }) => (
-        <a key={id} class="soft small users subline" href={to(["invocations", id])}>
+        <a key={id} class="soft small users subline" href={linkTo(["invocations", id])}>
           {lease_until ? "leased to" : kind === "permit" ? "permit of" : "held by"}{" "}
           {oneLine(target)} {shortenIds(`${id}, which ${doing}`)}
         </a>
@@ -129,8 +129,8 @@ export function AmountMeter({
   of,
 }: Pick<QuotaUsage, "used" | "count"> & { readonly of?: string }) {
   return (
-    <Meter value={used} of={count} state={used < count ? "running" : "failing"}>
+    <Gauge value={used} of={count} state={used < count ? "running" : "failing"}>
       {formatCount(used)} of {of ?? formatCount(count)}
-    </Meter>
+    </Gauge>
   );
 }

@@ -3,18 +3,18 @@ import type { InvocationList } from "#core/api-types/lists";
 import { printWord } from "#core/filter-words/index";
 import { listInvocations } from "../../api/invocations.ts";
 import { getTraffic } from "../../api/summary.ts";
-import { useKeys } from "../../frame/keys.ts";
+import { useShortcuts } from "../../frame/keys.ts";
 import { livePause } from "../../frame/neighbours.ts";
-import { place, show, to } from "../../frame/place.ts";
+import { currentView, linkTo, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { counted, formatDuration, oneLine } from "../../model/format.ts";
 import { sum } from "../../model/troubles.ts";
-import { Mark } from "../../parts/mark.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { Target } from "../../parts/target.tsx";
 import { Time } from "../../parts/time.tsx";
-import { About } from "../invocations/about.tsx";
-import { Indexing } from "../now/indexing.tsx";
+import { BusinessFields } from "../invocations/about.tsx";
+import { IndexingNotice } from "../now/indexing.tsx";
 import { ServiceMap } from "./service-map.tsx";
 
 const ARRIVALS_SHOWN = 40;
@@ -22,13 +22,13 @@ const ARRIVALS_SHOWN = 40;
 /** The live page: shows calls as they arrive, and a map of the traffic between services. */
 export function LivePage() {
   const { value, problem } = useResource("traffic", getTraffic, livePause).state.value;
-  if (value === undefined) return <Problem problem={problem} waitsFor="the traffic" isPage />;
+  if (value === undefined) return <LoadStatus problem={problem} waitsFor="the traffic" isPage />;
   const { routes, indexing } = value;
   const calls = sum(routes.map((route) => route.calls));
   const blocked = routes.filter((route) => route.blocked > 0);
   const blockedCount = sum(blocked.map((route) => route.blocked));
   const names = [...new Set(blocked.map((route) => oneLine(route.to, 40)))];
-  const service = place.value.query.get("service");
+  const service = currentView.value.query.get("service");
   return (
     <>
       <h1 class="users">
@@ -41,8 +41,8 @@ export function LivePage() {
         )}
       </h1>
       <p class="lead">Select a service to follow its calls.</p>
-      <Problem problem={problem} />
-      <Indexing indexing={indexing} />
+      <LoadStatus problem={problem} />
+      <IndexingNotice indexing={indexing} />
       <div class="split fills live">
         {routes.length > 0 ? (
           <ServiceMap routes={routes} chosen={service} />
@@ -67,14 +67,14 @@ function Arrivals({ service }: { readonly service: string | null }) {
   const hold = (): void => {
     held.value = held.value === undefined ? value : undefined;
   };
-  useKeys([{ key: "p", does: "pause the list of calls, or continue", run: hold }]);
+  useShortcuts([{ key: "p", does: "pause the list of calls, or continue", run: hold }]);
   const rows = (held.value ?? value)?.invocations;
   return (
     <aside class="sheet arrivals" aria-label="Latest calls">
       <header class="buttons">
         <h2 class="users">Latest calls{service !== null && ` to ${oneLine(service)}`}</h2>
         {service !== null && (
-          <button type="button" onClick={() => show({ service: undefined })}>
+          <button type="button" onClick={() => setQuery({ service: undefined })}>
             All services
           </button>
         )}
@@ -82,15 +82,15 @@ function Arrivals({ service }: { readonly service: string | null }) {
           {held.value === undefined ? "Pause" : "Continue"}
         </button>
       </header>
-      <Problem problem={problem} {...(rows === undefined && { waitsFor: "the calls" })} />
+      <LoadStatus problem={problem} {...(rows === undefined && { waitsFor: "the calls" })} />
       {rows?.length === 0 && <p class="empty">Waiting for a call…</p>}
       <ol>
         {rows?.map((row) => (
           <li key={row.id}>
-            <a href={to(["invocations", row.id])} title={oneLine(row.sentence)}>
-              <Mark state={row.state} />
+            <a href={linkTo(["invocations", row.id])} title={oneLine(row.sentence)}>
+              <StateIcon state={row.state} />
               <span class="users">
-                <Target of={row} /> <About of={row} />
+                <Target of={row} /> <BusinessFields of={row} />
               </span>
               <span class="soft">
                 {row.ended_at === null ? row.state : formatDuration(row.took_ms ?? 0)}

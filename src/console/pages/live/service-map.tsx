@@ -1,12 +1,12 @@
 import type { TrafficRoute } from "#core/api-types/overview";
-import { to } from "../../frame/place.ts";
+import { linkTo } from "../../frame/place.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
 import {
   layOutMap,
   type MapNode,
-  type Spot,
+  type MapPosition,
   sourceOf,
-  wayBetween,
+  waypointsBetween,
 } from "../../model/service-map.ts";
 import { sum } from "../../model/troubles.ts";
 import { isNarrow } from "../../parts/screen.ts";
@@ -49,7 +49,7 @@ export function ServiceMap({ routes, chosen }: ServiceMapProps) {
           {routes.toSorted(byUrgency).map((route) => {
             const [from, end] = [nodes.get(sourceOf(route)), nodes.get(route.to)];
             if (from === undefined || end === undefined || from === end) return null;
-            const d = pathOf(wayBetween(from, end, nodes), width);
+            const d = pathOf(waypointsBetween(from, end, nodes), width);
             const way = `${nameOf(from)} → ${nameOf(end)}`;
             const { calls, blocked } = route;
             const isAside = chosen !== null && chosen !== from.id && chosen !== end.id;
@@ -81,7 +81,7 @@ function byUrgency(left: TrafficRoute, right: TrafficRoute): number {
 }
 
 /** Returns an SVG path with curves between columns and straight lines across them. */
-function pathOf(way: readonly Spot[], width: number): string {
+function pathOf(way: readonly MapPosition[], width: number): string {
   const bend = (width * (1 - BOX)) / 2;
   const parts = way.map(({ column, height }, index) => {
     const [left, right, y] = [column * width, (column + BOX) * width, height * 100];
@@ -106,7 +106,7 @@ function Box({ node, width, routes, chosen }: ServiceMapProps & { node: MapNode;
   return (
     <a
       class="users"
-      href={to(["live"], { service: isSource || id === chosen ? undefined : id })}
+      href={linkTo(["live"], { service: isSource || id === chosen ? undefined : id })}
       title={nameOf(node)}
       aria-current={id === chosen}
       data-state={blocked > 0 ? "failed" : ""}

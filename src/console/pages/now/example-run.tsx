@@ -1,11 +1,11 @@
 import { useRef } from "preact/hooks";
-import { Refusal } from "../../api/client.ts";
+import { ApiRefusal } from "../../api/client.ts";
 import { getInvocation, getLastSteps } from "../../api/run.ts";
-import { to } from "../../frame/place.ts";
+import { linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { formatDuration, oneLine, shortId } from "../../model/format.ts";
-import type { Trouble } from "../../model/troubles.ts";
-import { Mark } from "../../parts/mark.tsx";
+import type { HealthIssue } from "../../model/troubles.ts";
+import { StateIcon } from "../../parts/mark.tsx";
 import { Ago } from "../../parts/time.tsx";
 
 const STEPS_SHOWN = 5;
@@ -23,25 +23,25 @@ async function stepsOf(id: string, signal: AbortSignal): ReturnType<typeof getLa
   try {
     return mayReadSteps ? await getLastSteps(id, signal) : [];
   } catch (error) {
-    if (!(error instanceof Refusal) || error.status !== FORBIDDEN) throw error;
+    if (!(error instanceof ApiRefusal) || error.status !== FORBIDDEN) throw error;
     mayReadSteps = false;
     return [];
   }
 }
 
-async function readExample(trouble: Trouble, id: string, signal: AbortSignal) {
+async function readExample(issue: HealthIssue, id: string, signal: AbortSignal) {
   const [run, all] = await Promise.all([getInvocation(id, signal), stepsOf(id, signal)]);
-  return { run, all, trouble, atMs: Date.now() };
+  return { run, all, issue, atMs: Date.now() };
 }
 
 /** Shows the last steps of an example run of a cause. A reload may switch to a newer run. */
-export function ExampleRun(shown: { trouble: Trouble; id: string; isHolder: boolean }) {
+export function ExampleRun(shown: { issue: HealthIssue; id: string; isHolder: boolean }) {
   const latest = useRef(shown);
   latest.current = shown;
   const load = async (signal: AbortSignal, known?: Awaited<ReturnType<typeof readExample>>) => {
-    const { trouble, id } = latest.current;
-    const isSame = known?.trouble === trouble && Date.now() - known.atMs < RESTING_MS;
-    return isSame && known.run.state !== "running" ? known : readExample(trouble, id, signal);
+    const { issue, id } = latest.current;
+    const isSame = known?.issue === issue && Date.now() - known.atMs < RESTING_MS;
+    return isSame && known.run.state !== "running" ? known : readExample(issue, id, signal);
   };
   const { value } = useResource("example", load, () => EVERY_MS).state.value;
   if (value === undefined) return null;
@@ -51,7 +51,7 @@ export function ExampleRun(shown: { trouble: Trouble; id: string; isHolder: bool
     <>
       <h3 class="caption">
         {shown.isHolder ? "The holder" : "One of them"}{" "}
-        <a class="mono" href={to(["invocations", run.id])}>
+        <a class="mono" href={linkTo(["invocations", run.id])}>
           {shortId(run.id)}
         </a>
       </h3>
@@ -61,7 +61,7 @@ export function ExampleRun(shown: { trouble: Trouble; id: string; isHolder: bool
           const ended = failure === undefined ? "succeeded" : "failed";
           return (
             <li key={index}>
-              <Mark state={isOpen ? run.state : ended} />
+              <StateIcon state={isOpen ? run.state : ended} />
               <span class="users">
                 {kind !== "run" && <span class="soft">{kind} </span>}
                 {isOpen ? <b>{oneLine(name)}</b> : oneLine(name)}

@@ -4,13 +4,13 @@ import type { ServiceReply } from "#core/api-types/registry";
 import { callHandler, getIngress } from "../../api/calls.ts";
 import { listServices } from "../../api/services.ts";
 import { copyText } from "../../frame/copy.ts";
-import { API, to } from "../../frame/place.ts";
+import { API, linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { exampleOf } from "../../model/example-of.ts";
-import { counted, visible } from "../../model/format.ts";
+import { counted, escapeInvisible } from "../../model/format.ts";
 import { printCurl } from "../../model/print-call.ts";
-import { Deed } from "../../parts/deed.tsx";
-import { Mark } from "../../parts/mark.tsx";
+import { ActionButton } from "../../parts/deed.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
 
 const EVERY_MS = 1_000;
 const REGISTER = "stet deployments register http://localhost:9080";
@@ -32,17 +32,17 @@ export function FirstStart({ children }: { readonly children?: ComponentChildren
       {services !== undefined && (
         <ol class="sheet">
           <li>
-            <Mark state={hasServices ? "succeeded" : "running"} />
+            <StateIcon state={hasServices ? "succeeded" : "running"} />
             <h2>Register your handlers</h2>
             {hasServices ? (
               <p>
-                <a href={to(["services"])}>{counted(services.length, "service")}</a> registered.
+                <a href={linkTo(["services"])}>{counted(services.length, "service")}</a> registered.
               </p>
             ) : (
               <>
                 <p>
                   Start your service, then tell Stet its address, here or on{" "}
-                  <a href={to(["deployments"])}>Deployments</a>. No service yet?{" "}
+                  <a href={linkTo(["deployments"])}>Deployments</a>. No service yet?{" "}
                   <code>stet new</code> writes one.
                 </p>
                 <Command text={`${REGISTER} --admin ${API.href.slice(0, -1)}`} />
@@ -50,7 +50,7 @@ export function FirstStart({ children }: { readonly children?: ComponentChildren
             )}
           </li>
           <li>
-            <Mark state={hasServices ? "running" : "waiting"} />
+            <StateIcon state={hasServices ? "running" : "waiting"} />
             <h2>Call one</h2>
             {call === undefined && <p>For example, the handler greet of a service Greeter:</p>}
             {ingress !== undefined && (
@@ -60,8 +60,8 @@ export function FirstStart({ children }: { readonly children?: ComponentChildren
             )}
             {call !== undefined && (
               <p class="buttons">
-                <Deed name="Send this call" run={() => send(call)} />
-                <a href={to(["services", call.service])}>or choose another input</a>
+                <ActionButton name="Send this call" run={() => send(call)} />
+                <a href={linkTo(["services", call.service])}>or choose another input</a>
               </p>
             )}
           </li>
@@ -99,8 +99,8 @@ function Command({ text }: { readonly text: string }) {
   const isCopied = useSignal(false);
   return (
     <div class="command">
-      <pre class="excerpt users">{visible(text)}</pre>
-      <Deed
+      <pre class="excerpt users">{escapeInvisible(text)}</pre>
+      <ActionButton
         name={isCopied.value ? "Copied" : "Copy"}
         run={async () => {
           await copyText(text);

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import type { HandlerSummary, Summary } from "#core/api-types/lists";
 import { printWord, UNFINISHED } from "#core/filter-words/index";
-import { to } from "../../frame/place.ts";
+import { linkTo } from "../../frame/place.ts";
 import { formatCount, formatDuration, formatShare, oneLine } from "../../model/format.ts";
 import { sum } from "../../model/troubles.ts";
 import { runsLink, showsDay } from "./river.tsx";
@@ -12,33 +12,38 @@ const SHOWN = 20;
 const POWERS = Math.log10(60_000);
 
 const openOf = ({ counts }: HandlerSummary) => sum(UNFINISHED.map((state) => counts[state] ?? 0));
-const placeOf = (ms: number) => Math.min(1, Math.log10(Math.max(1, ms)) / POWERS) * 100;
+const positionOf = (ms: number) => Math.min(1, Math.log10(Math.max(1, ms)) / POWERS) * 100;
 
 /** Compares handlers in a table: runs in progress, throughput, failures and typical duration. */
-export function HandlerPaces({ summary }: { readonly summary: Summary }) {
+export function HandlerStats({ summary }: { readonly summary: Summary }) {
   const { handlers } = summary;
   const isDay = showsDay(summary);
   // Sort by name, because rows that reorder every second are unreadable.
   const shown = handlers
     .slice(0, SHOWN)
     .sort((a, b) => a.service.localeCompare(b.service) || a.handler.localeCompare(b.handler));
-  const top = mostOpen(shown);
+  const top = maxInProgress(shown);
   return (
     <section>
       <h2 class="caption">Handlers, last {isDay ? "24 hours" : "hour"}</h2>
-      <PaceTable>
+      <HandlerStatsTable>
         <tbody>
           {shown.map((each) => (
-            <PaceRow key={`${each.service}/${each.handler}`} of={each} top={top} isDay={isDay}>
-              <a href={to(["services", each.service], { steps: each.handler })}>
+            <HandlerStatsRow
+              key={`${each.service}/${each.handler}`}
+              of={each}
+              top={top}
+              isDay={isDay}
+            >
+              <a href={linkTo(["services", each.service], { steps: each.handler })}>
                 <b>{oneLine(each.service)}</b> <span class="soft">/ {oneLine(each.handler)}</span>
               </a>
-            </PaceRow>
+            </HandlerStatsRow>
           ))}
         </tbody>
-      </PaceTable>
+      </HandlerStatsTable>
       {handlers.length > SHOWN && (
-        <a class="more" href={to(["services"])}>
+        <a class="more" href={linkTo(["services"])}>
           All handlers
         </a>
       )}
@@ -47,11 +52,11 @@ export function HandlerPaces({ summary }: { readonly summary: Summary }) {
 }
 
 /** The number of runs in progress that fills a bar. */
-export function mostOpen(handlers: readonly HandlerSummary[]): number {
+export function maxInProgress(handlers: readonly HandlerSummary[]): number {
   return Math.max(...handlers.map(openOf), 10);
 }
 
-export function PaceTable({ children }: { readonly children: ComponentChildren }) {
+export function HandlerStatsTable({ children }: { readonly children: ComponentChildren }) {
   return (
     <div class="sheet pace-sheet">
       <table class="paces">
@@ -73,7 +78,7 @@ export function PaceTable({ children }: { readonly children: ComponentChildren }
   );
 }
 
-interface PaceRowProps {
+interface HandlerStatsRowProps {
   readonly of: HandlerSummary;
   readonly top: number;
   readonly isDay: boolean;
@@ -82,7 +87,7 @@ interface PaceRowProps {
   readonly children: ComponentChildren;
 }
 
-export function PaceRow({ of, top, isDay, isChosen, children }: PaceRowProps) {
+export function HandlerStatsRow({ of, top, isDay, isChosen, children }: HandlerStatsRowProps) {
   const { service, handler, counts, per_minute } = of;
   const { ended, failed, median_ms, p95_ms } = isDay ? of.last_day : of.last_hour;
   const words = `${printWord("service", [service])} ${printWord("handler", [handler])}`;
@@ -127,7 +132,9 @@ export function PaceRow({ of, top, isDay, isChosen, children }: PaceRowProps) {
       <td>
         {median_ms !== null && p95_ms !== null && (
           <div class="span" title={`95 % took less than ${formatDuration(p95_ms)}`}>
-            <i style={{ left: `${placeOf(median_ms)}%`, right: `${100 - placeOf(p95_ms)}%` }} />
+            <i
+              style={{ left: `${positionOf(median_ms)}%`, right: `${100 - positionOf(p95_ms)}%` }}
+            />
           </div>
         )}
       </td>

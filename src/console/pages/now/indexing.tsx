@@ -5,7 +5,7 @@ import { formatCount } from "../../model/format.ts";
  * Shows the progress of building the index. Until it is complete, pages show only some of the
  * unfinished runs.
  */
-export function Indexing({ indexing }: { readonly indexing: State | null }) {
+export function IndexingNotice({ indexing }: { readonly indexing: State | null }) {
   if (indexing === null) return null;
   const { part, invocations } = indexing;
   const percent = Math.floor(part * 100);

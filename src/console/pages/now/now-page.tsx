@@ -4,21 +4,21 @@ import type { ClusterOverview } from "#core/api-types/server";
 import { getCluster } from "../../api/cluster.ts";
 import { getOutlook, getSummary } from "../../api/summary.ts";
 import { livePause } from "../../frame/neighbours.ts";
-import { place, to } from "../../frame/place.ts";
+import { currentView, linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { oneLine, shortenIds } from "../../model/format.ts";
-import { headlineOf, listTroubles } from "../../model/troubles.ts";
-import { Problem, Spoken } from "../../parts/sentence.tsx";
+import { headlineOf, listIssues } from "../../model/troubles.ts";
+import { LoadStatus, ScreenReaderStatus } from "../../parts/sentence.tsx";
 import { formatMinute } from "../../parts/time.tsx";
 import { describeCluster, PauseNotice } from "../cluster/cluster-page.tsx";
 import { OperationLine } from "../invocations/operation-line.tsx";
 import { FirstStart } from "./first-start.tsx";
-import { HandlerPaces } from "./handler-paces.tsx";
-import { Indexing } from "./indexing.tsx";
+import { HandlerStats } from "./handler-paces.tsx";
+import { IndexingNotice } from "./indexing.tsx";
 import { ReleaseNotices } from "./release-notices.tsx";
-import { River } from "./river.tsx";
-import { TroubleList } from "./trouble-list.tsx";
-import { TroublePanel } from "./trouble-panel.tsx";
+import { ActivityChart } from "./river.tsx";
+import { IssueList } from "./trouble-list.tsx";
+import { IssuePanel } from "./trouble-panel.tsx";
 
 const EVERY_MS = 5_000;
 const CHANGES_SHOWN = 6;
@@ -32,28 +32,28 @@ export function NowPage() {
   const { state, refresh } = useResource("outlook", getOutlook, () => EVERY_MS);
   const outlook = state.value.value;
   const as_of = useNodeTime([value?.as_of, outlook?.as_of]);
-  if (value === undefined) return <Problem problem={problem} waitsFor="the summary" isPage />;
+  if (value === undefined) return <LoadStatus problem={problem} waitsFor="the summary" isPage />;
   const { handlers, indexing } = value;
-  const { query } = place.value;
+  const { query } = currentView.value;
   const operation = query.get("operation");
   const causes = [...(outlook?.stalls ?? []), ...value.causes];
-  const troubles = listTroubles({ causes, as_of }, outlook?.failing_schedules ?? []);
-  const chosen = troubles.find(({ fingerprint }) => fingerprint === query.get("cause"));
-  const shown = chosen ?? troubles[0];
+  const issues = listIssues({ causes, as_of }, outlook?.failing_schedules ?? []);
+  const chosen = issues.find(({ fingerprint }) => fingerprint === query.get("cause"));
+  const shown = chosen ?? issues[0];
   const notices = (
     <>
-      <Problem problem={problem ?? state.value.problem} />
+      <LoadStatus problem={problem ?? state.value.problem} />
       <PauseNotice cluster={cluster} />
       <ReleaseNotices releases={outlook?.releases ?? []} />
-      <Indexing indexing={indexing} />
+      <IndexingNotice indexing={indexing} />
     </>
   );
-  if (handlers.length + troubles.length === 0 && indexing === null) {
+  if (handlers.length + issues.length === 0 && indexing === null) {
     return <FirstStart>{notices}</FirstStart>;
   }
   const isRestWell =
     outlook !== undefined && cluster !== undefined && describeCluster(cluster).tone === "plain";
-  const { strong, rest, state: tone, lead } = headlineOf(value, troubles, isRestWell);
+  const { strong, rest, state: tone, lead } = headlineOf(value, issues, isRestWell);
   return (
     <div class="now">
       <header>
@@ -63,26 +63,26 @@ export function NowPage() {
           </span>
           {rest}
         </h1>
-        <Spoken text={strong} />
+        <ScreenReaderStatus text={strong} />
         <p class="lead">{lead}</p>
         {cluster !== undefined && <ClusterLine cluster={cluster} />}
       </header>
       {notices}
-      <River summary={value} outlook={outlook} />
+      <ActivityChart summary={value} outlook={outlook} />
       {operation !== null && <OperationLine key={operation} id={operation} />}
       {shown !== undefined && (
         <div class="split">
-          <TroubleList troubles={troubles} chosen={shown} />
-          <TroublePanel
+          <IssueList issues={issues} chosen={shown} />
+          <IssuePanel
             key={shown.fingerprint}
-            trouble={shown}
+            issue={shown}
             changes={outlook?.changes ?? []}
             onMark={refresh}
           />
           <Changes outlook={outlook} />
         </div>
       )}
-      {handlers.length > 0 && <HandlerPaces summary={value} />}
+      {handlers.length > 0 && <HandlerStats summary={value} />}
       {shown === undefined && <Changes outlook={outlook} />}
     </div>
   );
@@ -104,7 +104,7 @@ function useNodeTime(stamps: readonly (string | undefined)[]): string {
 function ClusterLine({ cluster }: { readonly cluster: ClusterOverview }) {
   const { strong, rest, tone } = describeCluster(cluster);
   return (
-    <a class={`soft small tone-${tone}`} href={to(["cluster"])}>
+    <a class={`soft small tone-${tone}`} href={linkTo(["cluster"])}>
       {/cluster/.test(strong) ? strong : `Cluster: ${strong}`}
       {rest}
     </a>

@@ -1,5 +1,5 @@
 import type { ReleaseUpdate } from "#core/api-types/overview";
-import { to } from "../../frame/place.ts";
+import { linkTo } from "../../frame/place.ts";
 import { oneLine } from "../../model/format.ts";
 import { Ago } from "../../parts/time.tsx";
 
@@ -7,7 +7,7 @@ import { Ago } from "../../parts/time.tsx";
 export function ReleaseNotices({ releases }: { readonly releases: readonly ReleaseUpdate[] }) {
   return releases.map(({ deployment_id: id, subject, state, percent, at, reason }) => (
     <p key={id} class="notice release-news users" data-state={STATES[state]}>
-      <a href={to(["deployments", id])}>
+      <a href={linkTo(["deployments", id])}>
         <b>The release of {oneLine(subject)}</b>
       </a>{" "}
       {state === "running" ? (

@@ -4,35 +4,36 @@ import type { OperationBody } from "#core/api-types/bulk";
 import type { ProblemCause } from "#core/api-types/lists";
 import { changeInvocation } from "../../api/calls.ts";
 import { startOperation } from "../../api/operations.ts";
-import { show, to } from "../../frame/place.ts";
+import { linkTo, setQuery } from "../../frame/place.ts";
 import { formatCount } from "../../model/format.ts";
-import { isCause, type Trouble } from "../../model/troubles.ts";
-import { Deed } from "../../parts/deed.tsx";
+import { type HealthIssue, isCause } from "../../model/troubles.ts";
+import { ActionButton } from "../../parts/deed.tsx";
 
 function onAll(cause: ProblemCause, body: OperationBody): () => Promise<void> {
-  return async () => show({ operation: (await startOperation({ ...body, show: cause.show })).id });
+  return async () =>
+    setQuery({ operation: (await startOperation({ ...body, show: cause.show })).id });
 }
 
 /** Shows the single most useful action for a problem, in its row of the list. */
-export function Remedy({ trouble }: { readonly trouble: Trouble }) {
-  if (!isCause(trouble)) {
+export function Remedy({ issue }: { readonly issue: HealthIssue }) {
+  if (!isCause(issue)) {
     return (
-      <a class="button" href={to(["schedules", trouble.name])}>
+      <a class="button" href={linkTo(["schedules", issue.name])}>
         Open schedule
       </a>
     );
   }
-  const { state, held_by } = trouble;
+  const { state, held_by } = issue;
   if (held_by !== null) {
     return (
-      <a class="button" href={to(["invocations", held_by])}>
+      <a class="button" href={linkTo(["invocations", held_by])}>
         See holder
       </a>
     );
   }
   if (state !== "failing" && state !== "paused") return null;
   const name = state === "paused" ? "Resume" : "Retry now";
-  return <Deed name={name} run={onAll(trouble, { verb: "resume" })} />;
+  return <ActionButton name={name} run={onAll(issue, { verb: "resume" })} />;
 }
 
 /** Shows all actions for a cause, in the detail panel. */
@@ -44,27 +45,27 @@ export function Remedies({ cause }: { readonly cause: ProblemCause }) {
     <>
       {state === "failing" && (
         <>
-          <Deed name={`Retry ${all} now`} run={resume} />
-          <Deed name={`Pause ${all}`} run={onAll(cause, { verb: "pause" })} />
+          <ActionButton name={`Retry ${all} now`} run={resume} />
+          <ActionButton name={`Pause ${all}`} run={onAll(cause, { verb: "pause" })} />
         </>
       )}
-      {state === "paused" && <Deed name={`Resume ${all}`} run={resume} />}
+      {state === "paused" && <ActionButton name={`Resume ${all}`} run={resume} />}
       {(state === "paused" || state === "waiting") && (
-        <Deed
+        <ActionButton
           name="Resume elsewhere"
           warning="They continue on the latest deployment, which has to take the same steps so far."
           run={onAll(cause, { verb: "resume", deployment: "latest" })}
         />
       )}
       {state === "failed" && (
-        <Deed
+        <ActionButton
           name={`Restart ${all}`}
           warning="Each starts again as a new run, and repeats all of its steps."
           run={onAll(cause, { verb: "restart-as-new", at_most: count })}
         />
       )}
       {held_by !== null && (
-        <Deed
+        <ActionButton
           name="Cancel the holder"
           warning="It ends, and so do the calls it waits for. The queue then moves on."
           run={() => changeInvocation(held_by, "cancel")}

@@ -1,12 +1,12 @@
 import type { CountSeries, Summary } from "#core/api-types/lists";
 import type { Outlook } from "#core/api-types/overview";
-import { place, show, to } from "../../frame/place.ts";
+import { currentView, linkTo, setQuery } from "../../frame/place.ts";
 import { counted, formatCount, formatShare, oneLine } from "../../model/format.ts";
 import { sum } from "../../model/troubles.ts";
-import { Mark } from "../../parts/mark.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
 import { formatMinute } from "../../parts/time.tsx";
 
-interface RiverProps {
+interface ActivityChartProps {
   readonly summary: Summary;
   readonly outlook: Outlook | undefined;
 }
@@ -16,20 +16,20 @@ const IN_PROGRESS = ["failing", "paused", "running", "waiting", "queued"] as con
 /** The minimum top of the chart's scale, so that a single call does not fill the chart. */
 const TOP_MIN = 4;
 
-export const runsLink = (words: string): string => to(["invocations"], { show: words });
+export const runsLink = (words: string): string => linkTo(["invocations"], { show: words });
 
 /**
  * Whether the page shows the last day instead of the last hour: by the user's choice, or because
  * only the day has ended runs.
  */
 export function showsDay({ ended }: Summary): boolean {
-  const chosen = place.value.query.get("past");
+  const chosen = currentView.value.query.get("past");
   const isIdle = sum(ended.last_hour.counts) === 0 && sum(ended.last_day.counts) > 0;
   return chosen === null ? isIdle : chosen === "day";
 }
 
 /** Charts completed runs, runs in progress and upcoming work along one time axis. */
-export function River({ summary, outlook }: RiverProps) {
+export function ActivityChart({ summary, outlook }: ActivityChartProps) {
   return (
     <div class="sheet river">
       <Past summary={summary} />
@@ -57,7 +57,7 @@ function Part({ state, share }: { readonly state: string; readonly share: number
   return share > 0 ? <i data-state={state} style={{ height: `${share * 100}%` }} /> : null;
 }
 
-function Past({ summary }: Pick<RiverProps, "summary">) {
+function Past({ summary }: Pick<ActivityChartProps, "summary">) {
   const isDay = showsDay(summary);
   const ended = summary.ended[isDay ? "last_day" : "last_hour"];
   const top = Math.max(TOP_MIN, ...ended.counts);
@@ -98,7 +98,7 @@ function Past({ summary }: Pick<RiverProps, "summary">) {
           type="button"
           class="plain"
           title={`Show the last ${isDay ? "hour" : "24 hours"}`}
-          onClick={() => show({ past: isDay ? "hour" : "day" })}
+          onClick={() => setQuery({ past: isDay ? "hour" : "day" })}
         >
           {isDay ? "24 hours" : "hour"}
         </button>
@@ -107,7 +107,7 @@ function Past({ summary }: Pick<RiverProps, "summary">) {
   );
 }
 
-function Present({ summary: { counts } }: Pick<RiverProps, "summary">) {
+function Present({ summary: { counts } }: Pick<ActivityChartProps, "summary">) {
   const all = IN_PROGRESS.map((state) => counts[state] ?? 0);
   const top = Math.max(TOP_MIN, ...all);
   return (
@@ -123,7 +123,7 @@ function Present({ summary: { counts } }: Pick<RiverProps, "summary">) {
                 style={{ flexGrow: (counts[state] ?? 0) / top }}
               >
                 <i>
-                  <Mark state={state} label="" />
+                  <StateIcon state={state} label="" />
                 </i>
                 <span>
                   <b>{formatCount(counts[state] ?? 0)}</b> {state}
@@ -142,7 +142,7 @@ function Present({ summary: { counts } }: Pick<RiverProps, "summary">) {
   );
 }
 
-function Future({ summary: { due }, outlook }: RiverProps) {
+function Future({ summary: { due }, outlook }: ActivityChartProps) {
   const { starts, retries, most } = due;
   // The summary and the outlook may start at different minutes, so shift the outlook's counts to
   // match.
@@ -152,7 +152,13 @@ function Future({ summary: { due }, outlook }: RiverProps) {
   };
   const kinds = [
     ["failing", retries.counts, "retry", "retries", runsLink("failing")],
-    ["running", aligned(outlook?.scheduled_calls), "scheduled call", undefined, to(["schedules"])],
+    [
+      "running",
+      aligned(outlook?.scheduled_calls),
+      "scheduled call",
+      undefined,
+      linkTo(["schedules"]),
+    ],
     ["waiting", aligned(outlook?.timers), "timer", undefined, runsLink("waits:timer")],
     ["scheduled", starts.counts, "delayed call", undefined, runsLink("scheduled")],
   ] as const;
@@ -169,7 +175,7 @@ function Future({ summary: { due }, outlook }: RiverProps) {
           </a>
         )}
         {next !== undefined && (
-          <a href={to(["schedules", next.name])}>
+          <a href={linkTo(["schedules", next.name])}>
             {formatMinute(next.at)} <b>{oneLine(next.name, 60)}</b>
           </a>
         )}

@@ -1,30 +1,30 @@
 import { useSignal } from "@preact/signals";
-import { flip } from "../../frame/flip.ts";
-import { useKeys } from "../../frame/keys.ts";
-import { go, show, to } from "../../frame/place.ts";
+import { toggle } from "../../frame/flip.ts";
+import { useShortcuts } from "../../frame/keys.ts";
+import { linkTo, navigate, setQuery } from "../../frame/place.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
-import { describeTrend, isCause, isQuiet, type Trouble } from "../../model/troubles.ts";
-import { Mark } from "../../parts/mark.tsx";
+import { describeTrend, type HealthIssue, isCause, isQuiet } from "../../model/troubles.ts";
+import { StateIcon } from "../../parts/mark.tsx";
 import { Remedy } from "./remedies.tsx";
 import { runsLink } from "./river.tsx";
 import { TrendLine } from "./trend-line.tsx";
 
-interface TroubleListProps {
-  readonly troubles: readonly Trouble[];
-  readonly chosen: Trouble;
+interface IssueListProps {
+  readonly issues: readonly HealthIssue[];
+  readonly chosen: HealthIssue;
 }
 
 const SHOWN = 8;
 
-export function linkOf(trouble: Trouble): string {
-  return isCause(trouble) ? runsLink(trouble.show) : to(["schedules", trouble.name]);
+export function linkOf(issue: HealthIssue): string {
+  return isCause(issue) ? runsLink(issue.show) : linkTo(["schedules", issue.name]);
 }
 
-export function stateOf(trouble: Trouble): string {
-  return isCause(trouble) ? trouble.state : "failed";
+export function stateOf(issue: HealthIssue): string {
+  return isCause(issue) ? issue.state : "failed";
 }
 
-export function Title({ of }: { readonly of: Trouble }) {
+export function IssueTitle({ of }: { readonly of: HealthIssue }) {
   return (
     <>
       <b>{oneLine(isCause(of) ? of.service : of.name)}</b>{" "}
@@ -37,80 +37,80 @@ export function Title({ of }: { readonly of: Trouble }) {
 }
 
 /** Lists causes and failing schedules, one per row. */
-export function TroubleList({ troubles, chosen }: TroubleListProps) {
+export function IssueList({ issues, chosen }: IssueListProps) {
   const isWhole = useSignal(false);
-  const at = troubles.indexOf(chosen);
+  const at = issues.indexOf(chosen);
   const move = (by: number): void => {
-    const { fingerprint } = troubles[at + by] ?? chosen;
-    show({ cause: fingerprint });
+    const { fingerprint } = issues[at + by] ?? chosen;
+    setQuery({ cause: fingerprint });
     document.getElementById(fingerprint)?.focus();
   };
-  useKeys([
+  useShortcuts([
     { key: "j", or: "ArrowDown", does: "next cause", run: () => move(1) },
     { key: "k", or: "ArrowUp", does: "previous cause", run: () => move(-1) },
-    { key: "Enter", does: "show its runs", run: () => go(linkOf(chosen)) },
+    { key: "Enter", does: "show its runs", run: () => navigate(linkOf(chosen)) },
   ]);
-  const shown = isWhole.value ? troubles : troubles.slice(0, Math.max(SHOWN, at + 2));
+  const shown = isWhole.value ? issues : issues.slice(0, Math.max(SHOWN, at + 2));
   return (
     <section>
-      <h2 class="caption">{troubles.every(isQuiet) ? "Known or over" : "Needs attention"}</h2>
+      <h2 class="caption">{issues.every(isQuiet) ? "Known or over" : "Needs attention"}</h2>
       <ul class="sheet causes" aria-label="What is wrong or stuck">
         {shown.map((each) => (
-          <Row key={each.fingerprint} trouble={each} isChosen={each === chosen} />
+          <Row key={each.fingerprint} issue={each} isChosen={each === chosen} />
         ))}
       </ul>
-      {shown.length < troubles.length && (
-        <button type="button" class="plain more" onClick={() => flip(isWhole)}>
-          Show {formatCount(troubles.length - shown.length)} more
+      {shown.length < issues.length && (
+        <button type="button" class="plain more" onClick={() => toggle(isWhole)}>
+          Show {formatCount(issues.length - shown.length)} more
         </button>
       )}
     </section>
   );
 }
 
-function Row({ trouble, isChosen }: { readonly trouble: Trouble; readonly isChosen: boolean }) {
-  const { fingerprint, known } = trouble;
-  const state = stateOf(trouble);
+function Row({ issue, isChosen }: { readonly issue: HealthIssue; readonly isChosen: boolean }) {
+  const { fingerprint, known } = issue;
+  const state = stateOf(issue);
   return (
     <li
-      data-state={isQuiet(trouble) ? "quiet" : state}
+      data-state={isQuiet(issue) ? "quiet" : state}
       aria-current={isChosen}
       onClick={({ target }) => {
         if ((target as Element).closest("a, button") !== null) return;
-        show({ cause: fingerprint });
+        setQuery({ cause: fingerprint });
         document.querySelector(".now aside")?.scrollIntoView({ block: "nearest" });
       }}
     >
-      <Mark state={state} />
-      <b class="count">{formatCount(isCause(trouble) ? trouble.count : trouble.failures_in_row)}</b>
+      <StateIcon state={state} />
+      <b class="count">{formatCount(isCause(issue) ? issue.count : issue.failures_in_row)}</b>
       <span class="what users">
-        <a id={fingerprint} href={linkOf(trouble)}>
-          <Title of={trouble} />
+        <a id={fingerprint} href={linkOf(issue)}>
+          <IssueTitle of={issue} />
         </a>
       </span>
       <span class="why users">
         {known !== undefined && <span class="tag">known: {oneLine(known.note, 40)}</span>}{" "}
-        <Why trouble={trouble} />
+        <Why issue={issue} />
       </span>
-      {isCause(trouble) && !trouble.stalled && (
-        <TrendLine counts={trouble.history} label={describeTrend(trouble)} />
+      {isCause(issue) && !issue.stalled && (
+        <TrendLine counts={issue.history} label={describeTrend(issue)} />
       )}
-      <span class="remedy">{!isQuiet(trouble) && <Remedy trouble={trouble} />}</span>
+      <span class="remedy">{!isQuiet(issue) && <Remedy issue={issue} />}</span>
     </li>
   );
 }
 
-function Why({ trouble }: { readonly trouble: Trouble }) {
-  if (!isCause(trouble)) {
-    const { is_stopped, reason } = trouble;
+function Why({ issue }: { readonly issue: HealthIssue }) {
+  if (!isCause(issue)) {
+    const { is_stopped, reason } = issue;
     return (
       <>
         <b>{is_stopped ? "stopped" : "calls fail"}</b>: {oneLine(reason ?? "")}
       </>
     );
   }
-  const { state, step, message, handler } = trouble;
-  if (state === "queued" && !trouble.stalled) {
+  const { state, step, message, handler } = issue;
+  if (state === "queued" && !issue.stalled) {
     return (
       <>
         queued behind <b>{oneLine(handler ?? "another call")}</b>, which holds the key
@@ -120,7 +120,7 @@ function Why({ trouble }: { readonly trouble: Trouble }) {
   return (
     <>
       {step !== null && <b>{oneLine(step, 60)}: </b>}
-      {trouble.stalled && <b>stalled: </b>}
+      {issue.stalled && <b>stalled: </b>}
       {oneLine(message ?? (state === "paused" ? "continues when it is resumed" : ""))}
     </>
   );

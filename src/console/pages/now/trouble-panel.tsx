@@ -3,22 +3,22 @@ import type { ProblemCause } from "#core/api-types/lists";
 import type { RecentChange } from "#core/api-types/overview";
 import { listInvocations } from "../../api/invocations.ts";
 import { markKnown } from "../../api/summary.ts";
-import { flip } from "../../frame/flip.ts";
+import { toggle } from "../../frame/flip.ts";
 import { takeFocus } from "../../frame/focus.ts";
-import { show, to } from "../../frame/place.ts";
+import { linkTo, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { counted, formatAge, formatCount, oneLine, visible } from "../../model/format.ts";
+import { counted, escapeInvisible, formatAge, formatCount, oneLine } from "../../model/format.ts";
 import { nameOfRun } from "../../model/payload-pairs.ts";
-import { changeBefore, describeTrend, isCause, type Trouble } from "../../model/troubles.ts";
-import { Deed } from "../../parts/deed.tsx";
-import { Refused } from "../../parts/refused.tsx";
+import { changeBefore, describeTrend, type HealthIssue, isCause } from "../../model/troubles.ts";
+import { ActionButton } from "../../parts/deed.tsx";
+import { ActionError } from "../../parts/refused.tsx";
 import { Ago, now, Time } from "../../parts/time.tsx";
 import { ExampleRun } from "./example-run.tsx";
 import { Remedies } from "./remedies.tsx";
-import { linkOf, stateOf, Title } from "./trouble-list.tsx";
+import { IssueTitle, linkOf, stateOf } from "./trouble-list.tsx";
 
-interface TroublePanelProps {
-  readonly trouble: Trouble;
+interface IssuePanelProps {
+  readonly issue: HealthIssue;
   readonly changes: readonly RecentChange[];
   readonly onMark: () => void;
 }
@@ -43,24 +43,24 @@ function doingOf({ stalled, state, count }: ProblemCause) {
  * Shows the selected problem: when it began, the change before it, the affected runs, and the
  * possible actions.
  */
-export function TroublePanel({ trouble, changes, onMark }: TroublePanelProps) {
-  const cause = isCause(trouble) ? trouble : undefined;
-  const [error, next, example] = isCause(trouble)
-    ? [trouble.message, trouble.next_try_at, trouble.held_by ?? trouble.ids[0] ?? null]
-    : [trouble.reason, trouble.next_at, trouble.invocation];
-  const { since, known } = trouble;
-  const change = changeBefore(trouble, changes);
+export function IssuePanel({ issue, changes, onMark }: IssuePanelProps) {
+  const cause = isCause(issue) ? issue : undefined;
+  const [error, next, example] = isCause(issue)
+    ? [issue.message, issue.next_try_at, issue.held_by ?? issue.ids[0] ?? null]
+    : [issue.reason, issue.next_at, issue.invocation];
+  const { since, known } = issue;
+  const change = changeBefore(issue, changes);
   return (
-    <aside aria-label="Selected cause" data-state={stateOf(trouble)}>
+    <aside aria-label="Selected cause" data-state={stateOf(issue)}>
       <h2 class="caption">Cause</h2>
       <div class="sheet detail">
         <h3 class="title users">
-          <Title of={trouble} />
+          <IssueTitle of={issue} />
         </h3>
         <p class="soft users">
-          {isCause(trouble)
-            ? `${counted(trouble.count, "run")} ${doingOf(trouble)}`
-            : `${counted(trouble.failures_in_row, "call")} failed in a row`}
+          {isCause(issue)
+            ? `${counted(issue.count, "run")} ${doingOf(issue)}`
+            : `${counted(issue.failures_in_row, "call")} failed in a row`}
           {typeof cause?.step === "string" && (
             <>
               {" at step "}
@@ -69,13 +69,13 @@ export function TroublePanel({ trouble, changes, onMark }: TroublePanelProps) {
           )}
           .
         </p>
-        {error !== null && <p class="excerpt users">{visible(error)}</p>}
+        {error !== null && <p class="excerpt users">{escapeInvisible(error)}</p>}
         <dl class="pairs">
           {known !== undefined && (
             <>
               <dt>Known</dt>
               <dd class="users">
-                {visible(known.note)}{" "}
+                {escapeInvisible(known.note)}{" "}
                 <span class="soft">
                   {known.by !== null && `${oneLine(known.by)}, `}
                   <Ago at={known.at} />
@@ -115,14 +115,14 @@ export function TroublePanel({ trouble, changes, onMark }: TroublePanelProps) {
           )}
         </dl>
         {example !== null && (
-          <ExampleRun trouble={trouble} id={example} isHolder={cause?.state === "queued"} />
+          <ExampleRun issue={issue} id={example} isHolder={cause?.state === "queued"} />
         )}
         <div class="buttons">
           {cause !== undefined && <Remedies cause={cause} />}
-          <a class="button" href={linkOf(trouble)}>
+          <a class="button" href={linkOf(issue)}>
             {cause === undefined ? "Open schedule" : "Show the runs"}
           </a>
-          <Note trouble={trouble} onMark={onMark} />
+          <Note issue={issue} onMark={onMark} />
         </div>
       </div>
     </aside>
@@ -137,7 +137,7 @@ function Affected({ cause: { show: words, count } }: { readonly cause: ProblemCa
   return (
     <dd class="users">
       {rows.map((row) => (
-        <a key={row.id} class="tag" href={to(["invocations", row.id])}>
+        <a key={row.id} class="tag" href={linkTo(["invocations", row.id])}>
           {oneLine(nameOfRun(row), 32)}
         </a>
       ))}
@@ -148,23 +148,24 @@ function Affected({ cause: { show: words, count } }: { readonly cause: ProblemCa
   );
 }
 
-function Note({ trouble: { fingerprint, known }, onMark }: Omit<TroublePanelProps, "changes">) {
+function Note({ issue: { fingerprint, known }, onMark }: Omit<IssuePanelProps, "changes">) {
   const isOpen = useSignal(false);
   const problem = useSignal<unknown>(undefined);
   const mark = async (note: string | undefined): Promise<void> => {
     // Marking moves the problem in the list. Put it in the URL, so that it stays selected.
-    show({ cause: fingerprint });
+    setQuery({ cause: fingerprint });
     await markKnown(fingerprint, note);
     isOpen.value = false;
     onMark();
   };
-  if (known !== undefined) return <Deed name="Remove the mark" run={() => mark(undefined)} />;
+  if (known !== undefined)
+    return <ActionButton name="Remove the mark" run={() => mark(undefined)} />;
   if (!isOpen.value) {
     const open = (): void => {
       // Keep this problem selected, since another may move to the top while the user writes the
       // note.
-      show({ cause: fingerprint });
-      flip(isOpen);
+      setQuery({ cause: fingerprint });
+      toggle(isOpen);
     };
     return (
       <button type="button" onClick={open}>
@@ -193,10 +194,10 @@ function Note({ trouble: { fingerprint, known }, onMark }: Omit<TroublePanelProp
       <button type="submit" class="main">
         Mark as known
       </button>
-      <button type="button" onClick={() => flip(isOpen)}>
+      <button type="button" onClick={() => toggle(isOpen)}>
         Cancel
       </button>
-      <Refused why={problem.value} />
+      <ActionError why={problem.value} />
     </form>
   );
 }

@@ -8,13 +8,13 @@ import {
   type ObjectListWithFields,
 } from "#core/api-types/object-lists";
 import { parseConditions } from "#core/model/object-filters";
-import { isForbidden, Refusal } from "../../api/client.ts";
+import { ApiRefusal, isForbidden } from "../../api/client.ts";
 import { findObjects } from "../../api/object-lists.ts";
-import { go, place, show, to, toObject } from "../../frame/place.ts";
+import { currentView, linkTo, linkToObject, navigate, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { bothEnds, counted, oneLine } from "../../model/format.ts";
+import { counted, oneLine, truncateMiddle } from "../../model/format.ts";
 import { PageHead } from "../../parts/page-head.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 
 const BUILDING_MS = 2_000;
 /** The list is polled slowly, because with encryption each request has to read the state. */
@@ -27,7 +27,7 @@ const WORD = /(?:"(?:\\.|[^"\\])*"|\S)+/g;
 type Answer = ObjectListWithFields | string;
 
 export function IndexPage() {
-  const { path, query } = place.value;
+  const { path, query } = currentView.value;
   const [, service = ""] = path;
   const { state } = useResource<Answer>(
     `${service}?${query}`,
@@ -47,12 +47,12 @@ export function IndexPage() {
       <PageHead strong={strong} rest={list ? "." : ""} tone="plain" lead={lead ?? "By value"}>
         {isLater && <Turn cursor={undefined} title="First page" />}
         {cursor !== null && <Turn cursor={cursor} title="Next page" />}
-        <button type="button" onClick={() => go(to(["objects", service]))}>
+        <button type="button" onClick={() => navigate(linkTo(["objects", service]))}>
           All keys
         </button>
       </PageHead>
       <Filters key={`${query.get("scope")}/${query.get("where")}`} query={query} />
-      <Problem
+      <LoadStatus
         problem={typeof value === "string" ? value : problem}
         {...(value === undefined ? { waitsFor: "objects" } : {})}
       />
@@ -73,7 +73,7 @@ async function ask(service: string, query: URLSearchParams, signal: AbortSignal)
   try {
     return await findObjects(service, { ...Object.fromEntries(given), where }, signal);
   } catch (error) {
-    if (!(error instanceof Refusal)) throw error;
+    if (!(error instanceof ApiRefusal)) throw error;
     if (error.code === "INDEX_MISSING") return `${error.message}. ${ADVICE}`;
     if (isForbidden(error)) return error.message;
     throw error;
@@ -82,7 +82,7 @@ async function ask(service: string, query: URLSearchParams, signal: AbortSignal)
 
 function Turn({ cursor, title }: { readonly cursor: string | undefined; readonly title: string }) {
   return (
-    <button type="button" onClick={() => show({ cursor }, false)}>
+    <button type="button" onClick={() => setQuery({ cursor }, false)}>
       {title}
     </button>
   );
@@ -97,7 +97,7 @@ function Filters({ query }: { readonly query: URLSearchParams }) {
         event.preventDefault();
         const typed = new FormData(event.currentTarget);
         const [scope, where] = ["scope", "where"].map((name) => String(typed.get(name)).trim());
-        show({ scope, where, cursor: undefined }, false);
+        setQuery({ scope, where, cursor: undefined }, false);
       }}
     >
       <input
@@ -155,7 +155,11 @@ function Heading({ field, sort }: { readonly field: string; readonly sort: strin
   const next = order === "ascending" ? `-${field}` : field;
   return (
     <th aria-sort={order}>
-      <button type="button" class="users" onClick={() => show({ sort: next, cursor: undefined })}>
+      <button
+        type="button"
+        class="users"
+        onClick={() => setQuery({ sort: next, cursor: undefined })}
+      >
         {field}
         {order && <span aria-hidden="true">{order === "ascending" ? " ↑" : " ↓"}</span>}
       </button>
@@ -174,7 +178,7 @@ function Row({ service, fields, object: { scope, key, values } }: RowProps) {
   return (
     <tr>
       <td>
-        <a class="ink users" href={toObject({ service, key, scope })}>
+        <a class="ink users" href={linkToObject({ service, key, scope })}>
           <b>{short(key) || "(empty)"}</b>
         </a>
         {scope !== null && <span class="soft users"> in {oneLine(scope)}</span>}
@@ -189,5 +193,5 @@ function Row({ service, fields, object: { scope, key, values } }: RowProps) {
 }
 
 function short(text: string): string {
-  return oneLine(bothEnds(text, 60));
+  return oneLine(truncateMiddle(text, 60));
 }

@@ -2,18 +2,18 @@ import type { InvocationList } from "#core/api-types/lists";
 import type { ObjectView } from "#core/api-types/views";
 import { listInvocations } from "../../api/invocations.ts";
 import { getObject, type ObjectName } from "../../api/objects.ts";
-import { useKeys } from "../../frame/keys.ts";
+import { useShortcuts } from "../../frame/keys.ts";
 import { livePause } from "../../frame/neighbours.ts";
-import { goBack, to, toObject } from "../../frame/place.ts";
+import { goBack, linkTo, linkToObject } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { bothEnds, counted, oneLine, visible } from "../../model/format.ts";
+import { counted, escapeInvisible, oneLine, truncateMiddle } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
 import { Card } from "../../parts/card.tsx";
-import { Mark } from "../../parts/mark.tsx";
-import { Problem, SentenceLine } from "../../parts/sentence.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
+import { LoadStatus, SentenceLine } from "../../parts/sentence.tsx";
 import { Ago } from "../../parts/time.tsx";
 import { InvocationTable } from "../invocations/invocation-table.tsx";
-import { KeyLine, wordsFor } from "./key-line.tsx";
+import { LockQueue, objectFilterOf } from "./key-line.tsx";
 import { StateTable } from "./state-table.tsx";
 
 const EVERY_MS = 2_000;
@@ -26,7 +26,7 @@ interface ObjectProps {
 
 function useObject(name: ObjectName) {
   return useResource(
-    toObject(name),
+    linkToObject(name),
     (signal) => getObject(name, signal),
     () => EVERY_MS,
   );
@@ -38,15 +38,15 @@ function useObject(name: ObjectName) {
  */
 export function ObjectPage({ name }: ObjectProps) {
   const { state, refresh } = useObject(name);
-  const list = to(["objects", name.service]);
-  useKeys([{ key: "Escape", does: "back", run: () => goBack(list) }]);
+  const list = linkTo(["objects", name.service]);
+  useShortcuts([{ key: "Escape", does: "back", run: () => goBack(list) }]);
   const { value, problem } = state.value;
-  if (value === undefined) return <Problem problem={problem} waitsFor="the object" isPage />;
+  if (value === undefined) return <LoadStatus problem={problem} waitsFor="the object" isPage />;
   return (
     <>
       <header class="run-head">
         <p class="small soft">
-          <a href={to(["objects"])}>Objects</a> › <a href={list}>{oneLine(name.service)}</a>
+          <a href={linkTo(["objects"])}>Objects</a> › <a href={list}>{oneLine(name.service)}</a>
         </p>
         <h1>
           <Title name={name} />
@@ -56,26 +56,26 @@ export function ObjectPage({ name }: ObjectProps) {
         <div class="tools">
           <a
             class="button"
-            href={to(["services", name.service], { key: name.key, scope: name.scope ?? "" })}
+            href={linkTo(["services", name.service], { key: name.key, scope: name.scope ?? "" })}
           >
             Call a handler
           </a>
           {name.scope === null && value.state.length === 0 && (
-            <a class="button" href={to(["objects", name.service], { prefix: name.key })}>
+            <a class="button" href={linkTo(["objects", name.service], { prefix: name.key })}>
               Find this key in scopes
             </a>
           )}
         </div>
       </header>
-      <Problem problem={problem} />
+      <LoadStatus problem={problem} />
       <div class="split object">
         <div>
-          <LastRuns words={wordsFor(name)} />
+          <LastRuns words={objectFilterOf(name)} />
         </div>
         <div>
           {value.holder !== null && (
             <Card title="In line">
-              <KeyLine object={value} />
+              <LockQueue object={value} />
             </Card>
           )}
           <Card title="State">
@@ -102,16 +102,16 @@ export function ObjectPanel({ name }: ObjectProps) {
         <h2>
           <Title name={name} />
         </h2>
-        <a class="button" href={toObject(name)}>
+        <a class="button" href={linkToObject(name)}>
           Open <kbd>Enter</kbd>
         </a>
       </header>
-      <Problem problem={problem} {...(value === undefined && { waitsFor: "the object" })} />
+      <LoadStatus problem={problem} {...(value === undefined && { waitsFor: "the object" })} />
       {value !== undefined && (
         <>
           <SentenceLine {...describe(value)} />
           <Expiry {...value} />
-          {value.holder !== null && <KeyLine object={value} />}
+          {value.holder !== null && <LockQueue object={value} />}
           {value.promises.length > 0 && <h3 class="caption">Promises</h3>}
           <Promises {...value} />
           <h3 class="caption">State</h3>
@@ -124,10 +124,10 @@ export function ObjectPanel({ name }: ObjectProps) {
 
 function Title({ name: { service, key, scope } }: ObjectProps) {
   return (
-    <span class="target users" title={visible(key)}>
+    <span class="target users" title={escapeInvisible(key)}>
       <b>{oneLine(service)}</b>
       <i>/</i>
-      {bothEnds(oneLine(key), TITLE_CHARACTERS) || "(empty)"}{" "}
+      {truncateMiddle(oneLine(key), TITLE_CHARACTERS) || "(empty)"}{" "}
       {scope !== null && <span class="tag">scope {oneLine(scope)}</span>}
     </span>
   );
@@ -175,7 +175,7 @@ function Promises({ promises }: ObjectView) {
       {promises.map(({ name, state, value, failure, waiting }) => (
         <div key={name}>
           <dt class="users">
-            <Mark state={PROMISE_MARKS[state]} /> <b>{visible(name)}</b>{" "}
+            <StateIcon state={PROMISE_MARKS[state]} /> <b>{escapeInvisible(name)}</b>{" "}
             <span class="small soft">
               {state}
               {waiting > 0 && `, ${counted(waiting, "run waits", "runs wait")} for it`}
@@ -200,11 +200,11 @@ function LastRuns({ words }: { readonly words: string }) {
   return (
     <section>
       <h2 class="caption">
-        <a class="ink" href={to(["invocations"], { show: words })}>
+        <a class="ink" href={linkTo(["invocations"], { show: words })}>
           Runs of this key
         </a>
       </h2>
-      <Problem problem={problem} />
+      <LoadStatus problem={problem} />
       {rows.length > 0 ? (
         <InvocationTable rows={rows} hasMore={false} readOn={async () => undefined} />
       ) : (

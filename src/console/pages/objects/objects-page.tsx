@@ -4,18 +4,18 @@ import type { ListedObject } from "#core/api-types/views";
 import { type KeyList, readKeys } from "../../api/objects.ts";
 import { listServices } from "../../api/services.ts";
 import { moveFocus } from "../../frame/focus.ts";
-import { useKeys } from "../../frame/keys.ts";
+import { useShortcuts } from "../../frame/keys.ts";
 import { livePause } from "../../frame/neighbours.ts";
 import { onDemand } from "../../frame/on-demand.tsx";
-import { go, place, show, to, toObject } from "../../frame/place.ts";
+import { currentView, linkTo, linkToObject, navigate, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { counted, formatBytes, formatCount, oneLine } from "../../model/format.ts";
 import { sum } from "../../model/troubles.ts";
-import { Mark } from "../../parts/mark.tsx";
-import { PageHead, Teach } from "../../parts/page-head.tsx";
-import { Rows } from "../../parts/rows.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
+import { EmptyState, PageHead } from "../../parts/page-head.tsx";
+import { VirtualRows } from "../../parts/rows.tsx";
 import { isNarrow } from "../../parts/screen.ts";
-import { Problem } from "../../parts/sentence.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { ObjectPage, ObjectPanel } from "./object-page.tsx";
 
 const ROW = 34;
@@ -25,27 +25,27 @@ const MS_PER_PAGE = 2_000;
 const IndexPage = onDemand("IndexPage");
 
 export function ObjectsPage() {
-  const { path, query } = place.value;
+  const { path, query } = currentView.value;
   const [, service, key] = path;
   if (service !== undefined && key === undefined && query.has("sort")) return <IndexPage />;
   if (service === undefined || key === undefined) return <KeyedServices service={service} />;
   const name = { service, key, scope: query.get("scope") };
-  return <ObjectPage key={toObject(name)} name={name} />;
+  return <ObjectPage key={linkToObject(name)} name={name} />;
 }
 
 function KeyedServices({ service }: { readonly service: string | undefined }) {
   const { state } = useResource("services", listServices, () => 15_000);
   const { value, problem } = state.value;
-  if (value === undefined) return <Problem problem={problem} waitsFor="services" isPage />;
+  if (value === undefined) return <LoadStatus problem={problem} waitsFor="services" isPage />;
   const names = value.filter(({ ty }) => ty !== "Service").map(({ name }) => name);
   const chosen = service ?? names[0];
   if (chosen !== undefined) return <Keys key={chosen} service={chosen} names={names} />;
   return (
     <>
       <PageHead strong="No service has keys yet" rest="." tone="plain" />
-      <Teach command="stet deployments register http://localhost:9080">
+      <EmptyState command="stet deployments register http://localhost:9080">
         Objects and workflows keep a state for each key. Register a deployment that has one:
-      </Teach>
+      </EmptyState>
     </>
   );
 }
@@ -60,7 +60,7 @@ function Tabs({ names, chosen }: { readonly names: readonly string[]; readonly c
         <select
           aria-label="Service"
           value={chosen}
-          onChange={(event) => go(to(["objects", event.currentTarget.value]))}
+          onChange={(event) => navigate(linkTo(["objects", event.currentTarget.value]))}
         >
           {names.map((name) => (
             <option key={name} value={name}>
@@ -77,7 +77,7 @@ function Tabs({ names, chosen }: { readonly names: readonly string[]; readonly c
         <a
           key={name}
           class="users"
-          href={to(["objects", name])}
+          href={linkTo(["objects", name])}
           aria-current={name === chosen ? "page" : undefined}
         >
           {oneLine(name, 80)}
@@ -88,7 +88,7 @@ function Tabs({ names, chosen }: { readonly names: readonly string[]; readonly c
 }
 
 function Keys({ service, names }: { readonly service: string; readonly names: readonly string[] }) {
-  const prefix = place.value.query.get("prefix") ?? "";
+  const prefix = currentView.value.query.get("prefix") ?? "";
   const wanted = useSignal(KEYS);
   const { state, refresh } = useResource<KeyList>(
     `${service}\n${prefix}`,
@@ -101,7 +101,7 @@ function Keys({ service, names }: { readonly service: string; readonly names: re
   const { value, problem } = state.value;
   const objects = value?.objects ?? [];
   const hasMore = value !== undefined && value.next !== null;
-  const at = place.value.query.get("at");
+  const at = currentView.value.query.get("at");
   const named = objects.findIndex((each) => idOf(each) === at);
   // A narrow screen has no space for a panel beside the list, so select nothing.
   const chosen = isNarrow.value
@@ -110,13 +110,13 @@ function Keys({ service, names }: { readonly service: string; readonly names: re
       ? named
       : objects.indexOf(busiestOf(objects) as ListedObject);
   const object = objects[chosen];
-  const open = (each: ListedObject) => go(toObject({ service, ...each }));
+  const open = (each: ListedObject) => navigate(linkToObject({ service, ...each }));
   // Keys arrive in no particular order. Put the shown key in the URL, so that it stays selected
   // when more arrive.
   useEffect(() => {
-    if (object !== undefined && named < 0) show({ at: idOf(object) });
+    if (object !== undefined && named < 0) setQuery({ at: idOf(object) });
   }, [object === undefined, named]);
-  useKeys([{ key: "s", does: "find a key", run: () => moveFocus("#prefix") }]);
+  useShortcuts([{ key: "s", does: "find a key", run: () => moveFocus("#prefix") }]);
   const readOn = (): void => {
     wanted.value += KEYS;
     refresh();
@@ -129,7 +129,10 @@ function Keys({ service, names }: { readonly service: string; readonly names: re
             More keys
           </button>
         )}
-        <button type="button" onClick={() => go(to(["objects", service], { sort: "key" }))}>
+        <button
+          type="button"
+          onClick={() => navigate(linkTo(["objects", service], { sort: "key" }))}
+        >
           Filter by value
         </button>
       </PageHead>
@@ -139,7 +142,7 @@ function Keys({ service, names }: { readonly service: string; readonly names: re
         onSubmit={(event) => {
           event.preventDefault();
           const typed = String(new FormData(event.currentTarget).get("prefix"));
-          show({ prefix: typed, at: undefined }, false);
+          setQuery({ prefix: typed, at: undefined }, false);
           event.currentTarget.querySelector("input")?.blur();
         }}
       >
@@ -154,23 +157,23 @@ function Keys({ service, names }: { readonly service: string; readonly names: re
           defaultValue={prefix}
         />
       </form>
-      <Problem problem={problem} {...(value === undefined ? { waitsFor: "keys" } : {})} />
+      <LoadStatus problem={problem} {...(value === undefined ? { waitsFor: "keys" } : {})} />
       {value !== undefined && objects.length === 0 && !hasMore && (
         <p class="sheet empty">
           {prefix === "" ? "No key has a state or a run now." : "No key begins with this."}{" "}
-          <a href={to(["services", service], { key: prefix })}>Call a handler</a>
+          <a href={linkTo(["services", service], { key: prefix })}>Call a handler</a>
         </p>
       )}
       {objects.length > 0 && (
         <div class="split fills object-list">
-          <Rows
+          <VirtualRows
             label="Keys"
             class="keyed"
             rows={objects}
             height={ROW}
             headHeight={ROW}
             chosen={chosen}
-            choose={(each) => (isNarrow.value ? open(each) : show({ at: idOf(each) }))}
+            choose={(each) => (isNarrow.value ? open(each) : setQuery({ at: idOf(each) }))}
             open={open}
             head={
               <>
@@ -230,7 +233,7 @@ function KeyRow({ service, object }: { readonly service: string; readonly object
   return (
     <>
       <span>
-        <a class="ink users" href={toObject({ service, key, scope })} tabIndex={-1}>
+        <a class="ink users" href={linkToObject({ service, key, scope })} tabIndex={-1}>
           <b>{oneLine(key) || "(empty)"}</b>
         </a>
         {scope !== null && <span class="soft users"> in {oneLine(scope)}</span>}
@@ -239,8 +242,8 @@ function KeyRow({ service, object }: { readonly service: string; readonly object
         {holder === null ? (
           <span class="soft">free</span>
         ) : (
-          <a class="ink" href={to(["invocations", holder])} tabIndex={-1}>
-            <Mark state="running" /> held
+          <a class="ink" href={linkTo(["invocations", holder])} tabIndex={-1}>
+            <StateIcon state="running" /> held
             {waiting > 0 && <b>, {formatCount(waiting)} waiting</b>}
           </a>
         )}

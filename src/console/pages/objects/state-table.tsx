@@ -4,9 +4,9 @@ import { isSegment } from "#base/url-path";
 import type { ObjectView, StateValue } from "#core/api-types/views";
 import { addressOf } from "../../api/client.ts";
 import { changeState } from "../../api/objects.ts";
-import { flip } from "../../frame/flip.ts";
-import { counted, formatBytes, visible } from "../../model/format.ts";
-import { Deed } from "../../parts/deed.tsx";
+import { toggle } from "../../frame/flip.ts";
+import { counted, escapeInvisible, formatBytes } from "../../model/format.ts";
+import { ActionButton } from "../../parts/deed.tsx";
 import { JsonEditor } from "../../parts/json-editor.tsx";
 import { PayloadView } from "../../parts/payload.tsx";
 import { ValueEditor } from "./value-editor.tsx";
@@ -36,7 +36,7 @@ export function StateTable({ object, onChange }: StateTableProps) {
             ? "Nothing is stored under this key."
             : `${counted(state.length, "value")}, ${formatBytes(state_bytes)}`}
         </span>
-        <button type="button" onClick={() => flip(adds)}>
+        <button type="button" onClick={() => toggle(adds)}>
           Add a value
         </button>
       </p>
@@ -97,7 +97,7 @@ function Value({ value, object, hear }: ValueProps) {
   return (
     <div>
       <dt class="users">
-        <b>{visible(name)}</b>
+        <b>{escapeInvisible(name)}</b>
         <span class="buttons">
           <button
             type="button"
@@ -109,7 +109,7 @@ function Value({ value, object, hear }: ValueProps) {
           >
             {seen === undefined ? "Change" : "Leave it"}
           </button>
-          <Deed
+          <ActionButton
             name="Remove"
             warning="Handlers will no longer find it."
             run={async () => {

@@ -1,9 +1,9 @@
 import { useSignal } from "@preact/signals";
 import { layOutJson, readJsonText } from "#base/json-text";
 import type { ObjectView } from "#core/api-types/views";
-import { Refusal } from "../../api/client.ts";
+import { ApiRefusal } from "../../api/client.ts";
 import { changeState, getWholeObject } from "../../api/objects.ts";
-import { flip } from "../../frame/flip.ts";
+import { toggle } from "../../frame/flip.ts";
 import { takeFocus } from "../../frame/focus.ts";
 import { Form } from "../../parts/form.tsx";
 import { SideBySide } from "../../parts/side-by-side.tsx";
@@ -34,7 +34,7 @@ export function ValueEditor({ object, name, onSaved }: ValueEditorProps) {
     try {
       onSaved(await changeState(seen.value, name, value));
     } catch (error) {
-      if (!(error instanceof Refusal) || error.status !== STATE_CHANGED) throw error;
+      if (!(error instanceof ApiRefusal) || error.status !== STATE_CHANGED) throw error;
       seen.value = await getWholeObject(object);
       hasChanged.value = true;
     }
@@ -51,7 +51,7 @@ export function ValueEditor({ object, name, onSaved }: ValueEditorProps) {
       send={isReviewed.value ? save : review}
       others={
         isReviewed.value && (
-          <button type="button" onClick={() => flip(isReviewed)}>
+          <button type="button" onClick={() => toggle(isReviewed)}>
             Go on editing
           </button>
         )

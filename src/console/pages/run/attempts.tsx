@@ -1,6 +1,6 @@
 import type { FailedAttempt } from "#core/api-types/views";
 import { type AttemptGroup, groupAttempts } from "../../model/attempts.ts";
-import { counted, formatDuration, visible } from "../../model/format.ts";
+import { counted, escapeInvisible, formatDuration } from "../../model/format.ts";
 import { now } from "../../parts/time.tsx";
 
 /**
@@ -16,7 +16,7 @@ export function Attempts({ attempts }: { readonly attempts: readonly FailedAttem
       <h3 class="caption">{counted(attempts.length, "failed attempt")}</h3>
       {groupAttempts(attempts).map((attempt) => (
         <div key={attempt.firstMs}>
-          <p class="excerpt users">{visible(attempt.message)}</p>
+          <p class="excerpt users">{escapeInvisible(attempt.message)}</p>
           <p class="small soft">{whenOf(attempt)}</p>
           {attempt.stack !== null && <Stack stack={attempt.stack} />}
         </div>
@@ -37,7 +37,7 @@ function Stack({ stack }: { readonly stack: string }) {
     <pre class="stack users">
       {frames.map((frame, index) => (
         <span key={index} class={FOREIGN_FRAME.test(frame) ? "soft" : ""}>
-          {visible(frame.trim())}
+          {escapeInvisible(frame.trim())}
           {"\n"}
         </span>
       ))}

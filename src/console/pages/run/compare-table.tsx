@@ -1,16 +1,16 @@
 import { useMemo } from "preact/hooks";
 import type { InvocationView } from "#core/api-types/views";
 import { getInvocation, getWholeJournal } from "../../api/run.ts";
-import { place, show, to } from "../../frame/place.ts";
+import { currentView, linkTo, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { compareSteps, type StepPair, splitDifference } from "../../model/compare-steps.ts";
 import { formatDuration, oneLine, shortenIds } from "../../model/format.ts";
 import type { Step } from "../../model/step.ts";
 import { isSlow } from "../../model/usual.ts";
-import { Mark } from "../../parts/mark.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
 import { Meter } from "../../parts/meter.tsx";
-import { Rows } from "../../parts/rows.tsx";
-import { Problem, SentenceLine } from "../../parts/sentence.tsx";
+import { VirtualRows } from "../../parts/rows.tsx";
+import { LoadStatus, SentenceLine } from "../../parts/sentence.tsx";
 import { formatTime } from "../../parts/time.tsx";
 
 import { PairValues } from "./pair-values.tsx";
@@ -52,9 +52,13 @@ export function CompareTable({ run, steps, other }: CompareTableProps) {
     () => (value ? compareSteps(steps, value.journal.steps) : []),
     [steps, value],
   );
-  if (value === undefined) return <Problem problem={problem} waitsFor="the other run" />;
+  if (value === undefined) return <LoadStatus problem={problem} waitsFor="the other run" />;
   const alone = (
-    <button type="button" title="Esc" onClick={() => show({ with: undefined, pair: undefined })}>
+    <button
+      type="button"
+      title="Esc"
+      onClick={() => setQuery({ with: undefined, pair: undefined })}
+    >
       This run alone
     </button>
   );
@@ -67,7 +71,7 @@ export function CompareTable({ run, steps, other }: CompareTableProps) {
     );
   }
   const first = pairs.findIndex(({ isSame }) => !isSame);
-  const chosen = Number(place.value.query.get("pair") ?? first);
+  const chosen = Number(currentView.value.query.get("pair") ?? first);
   const mostMs = pairs.reduce((most, each) => Math.max(most, took(each.left), took(each.right)), 1);
   const { strong, rest, tone } = describe(pairs[first], steps);
   const pair = pairs[chosen];
@@ -77,24 +81,26 @@ export function CompareTable({ run, steps, other }: CompareTableProps) {
         <SentenceLine strong={strong} rest={rest + describeTimes(pairs)} tone={tone} />
         {alone}
       </div>
-      <Rows
+      <VirtualRows
         label="Both runs"
         class="compared"
         rows={pairs}
         height={34}
         headHeight={34}
         chosen={chosen}
-        choose={(_, index) => show({ pair: String(index) })}
+        choose={(_, index) => setQuery({ pair: String(index) })}
         head={
           <>
             <span>Step</span>
             <span>
-              <Mark state={run.state} /> This run
+              <StateIcon state={run.state} /> This run
             </span>
             <span class="number">{tookAll(run)}</span>
             <span>
-              <Mark state={value.run.state} />{" "}
-              <a href={to(["invocations", other])}>The run of {formatTime(value.run.created_at)}</a>
+              <StateIcon state={value.run.state} />{" "}
+              <a href={linkTo(["invocations", other])}>
+                The run of {formatTime(value.run.created_at)}
+              </a>
             </span>
             <span class="number">{tookAll(value.run)}</span>
           </>

@@ -6,8 +6,8 @@ import { ENDED } from "#core/filter-words/index";
 import { getIngress } from "../../api/calls.ts";
 import { getPayload } from "../../api/run.ts";
 import { copyText } from "../../frame/copy.ts";
-import { to } from "../../frame/place.ts";
-import { type Call, printCurl, printTypeScript } from "../../model/print-call.ts";
+import { linkTo } from "../../frame/place.ts";
+import { type PrintableCall, printCurl, printTypeScript } from "../../model/print-call.ts";
 
 /** A longer input is not inlined in the command, which reads it from a file instead. */
 const INPUT_BYTES_MAX = 20_000;
@@ -50,7 +50,7 @@ export function CopyAs({ run }: { readonly run: InvocationView }) {
               {name}
             </button>
           ))}
-          <a href={to(["invocations", run.id], { plain: "yes" })}>text</a>
+          <a href={linkTo(["invocations", run.id], { plain: "yes" })}>text</a>
         </div>
       </details>
       <span class="soft users" role="status">
@@ -60,7 +60,7 @@ export function CopyAs({ run }: { readonly run: InvocationView }) {
   );
 }
 
-async function readCall(run: InvocationView): Promise<Call> {
+async function readCall(run: InvocationView): Promise<PrintableCall> {
   const [ingress, bytes] = await Promise.all([getIngress(), getPayload(run.id, 0, "result")]);
   const text = textOf(bytes);
   const file = `${run.id}-0-result.${text === undefined ? "bin" : isJson(text) ? "json" : "txt"}`;

@@ -42,8 +42,12 @@ export function drawFlames(
       }
       if (width < LABELLED_PIXELS) continue;
       context.fillStyle = isSolid ? paper : ink;
-      const [name, room] = [step.name || step.kind, Math.floor((width - 8) / LETTER_PIXELS)];
-      const text = name.length > room ? `${oneLine(name, room - 1)}…` : oneLine(name);
+      const [name, charactersMax] = [
+        step.name || step.kind,
+        Math.floor((width - 8) / LETTER_PIXELS),
+      ];
+      const text =
+        name.length > charactersMax ? `${oneLine(name, charactersMax - 1)}…` : oneLine(name);
       context.fillText(text, left + 5, top + height / 2 + 1, width - 8);
     }
   });

@@ -1,6 +1,6 @@
 import type { Signal } from "@preact/signals";
-import { useKeys } from "../../frame/keys.ts";
-import { go, show, to } from "../../frame/place.ts";
+import { useShortcuts } from "../../frame/keys.ts";
+import { linkTo, navigate, setQuery } from "../../frame/place.ts";
 import type { Flame } from "../../model/flames.ts";
 
 /** The visible time range, or undefined to show the whole run. */
@@ -25,7 +25,7 @@ export function useFlameKeys(
     zoom.value = next;
   };
   const inside = flames.findIndex((flame) => flame.parent === chosen.value);
-  useKeys([
+  useShortcuts([
     { key: "ArrowRight", or: "l", does: "next step", run: choose(beside(1)) },
     { key: "ArrowLeft", or: "h", does: "step before", run: choose(beside(-1)) },
     { key: "ArrowDown", or: "j", does: "into the call", run: choose(inside) },
@@ -38,10 +38,10 @@ export function useFlameKeys(
 }
 
 function leave(): void {
-  show({ flames: undefined });
+  setQuery({ flames: undefined });
 }
 
 /** Opens the run that a step called, or else the run that the step belongs to. */
 export function openRun(flame: Flame | undefined): void {
-  if (flame !== undefined) go(to(["invocations", flame.step.calledId ?? flame.runId]));
+  if (flame !== undefined) navigate(linkTo(["invocations", flame.step.calledId ?? flame.runId]));
 }

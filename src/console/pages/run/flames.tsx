@@ -2,14 +2,20 @@ import { type Signal, useSignal } from "@preact/signals";
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import type { InvocationView } from "#core/api-types/views";
 import { type CalledRuns, readCalledRuns } from "../../api/called-runs.ts";
-import { to } from "../../frame/place.ts";
+import { linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { layOut } from "../../model/axis.ts";
-import { busyTimes, criticalFlames, type Flame, layOutFlames, within } from "../../model/flames.ts";
+import { layOutAxis } from "../../model/axis.ts";
+import {
+  busyTimes,
+  criticalFlames,
+  type Flame,
+  flamesWithin,
+  layOutFlames,
+} from "../../model/flames.ts";
 import { counted, formatCount, formatDuration, oneLine } from "../../model/format.ts";
 import type { Step } from "../../model/step.ts";
 import { useCanvas } from "../../parts/canvas.ts";
-import { Problem } from "../../parts/sentence.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { drawFlames, ROW_PIXELS } from "./draw-flames.ts";
 import { openRun, useFlameKeys, type Zoom } from "./flame-keys.ts";
 import { TimeMarks } from "./time-marks.tsx";
@@ -45,9 +51,9 @@ export function Flames({ run, steps }: FlamesProps) {
     // Fold idle time only once some work is known. Until then, the waits are all that the chart can
     // show.
     const folds = busy.some((each) => each.works && each.endMs > each.startMs);
-    return layOut(busy, { width: width.value, originMs, folds });
+    return layOutAxis(busy, { width: width.value, originMs, folds });
   }, [flames, width.value, zoom.value]);
-  const visible = useMemo(() => within(flames, zoom.value), [flames, zoom.value]);
+  const visible = useMemo(() => flamesWithin(flames, zoom.value), [flames, zoom.value]);
   const critical = useMemo(() => criticalFlames(flames), [flames]);
   const one = flames[chosen.value];
   const draw = (canvas: HTMLCanvasElement): void => {
@@ -69,7 +75,7 @@ export function Flames({ run, steps }: FlamesProps) {
   const rows = flames.reduce((most, { row }) => Math.max(most, row + 1), 1);
   return (
     <section class="sheet detail flames" aria-label="Flames" aria-busy={value === undefined}>
-      <Problem problem={problem} />
+      <LoadStatus problem={problem} />
       <p role="status">{one === undefined ? <Help /> : <About flame={one} sinceMs={originMs} />}</p>
       <div class="times">
         <TimeMarks axis={axis} />
@@ -98,7 +104,7 @@ function useCalledRuns(run: InvocationView, steps: readonly Step[], zoom: Signal
   const { state, refresh } = useResource(
     run.id,
     async (signal) => {
-      const isInView = (call: Step) => within([spanOf(call)], zoom.peek()).length > 0;
+      const isInView = (call: Step) => flamesWithin([spanOf(call)], zoom.peek()).length > 0;
       const options = { known: found.current, runsMax: runsMax.current, isInView, signal };
       found.current = await readCalledRuns(latest.current.steps, options);
       return found.current;
@@ -159,7 +165,7 @@ function About({ flame, sinceMs }: { readonly flame: Flame; readonly sinceMs: nu
     <>
       <span class="soft">{step.kind}</span> <b class="users">{oneLine(step.name, 100)}</b>{" "}
       {formatDuration(endMs - startMs)}, after {formatDuration(startMs - sinceMs)}.{" "}
-      <a href={to(["invocations", step.calledId ?? runId])}>Open its run</a>
+      <a href={linkTo(["invocations", step.calledId ?? runId])}>Open its run</a>
     </>
   );
 }

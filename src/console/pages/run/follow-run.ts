@@ -3,7 +3,7 @@ import { useEffect } from "preact/hooks";
 import type { ChangeEvents, InvocationView } from "#core/api-types/views";
 import { ENDED } from "#core/filter-words/index";
 import { followChanges } from "../../api/changes.ts";
-import { isForbidden, isPointless } from "../../api/client.ts";
+import { isBadRequest, isForbidden } from "../../api/client.ts";
 import {
   findExample,
   getInvocation,
@@ -11,8 +11,8 @@ import {
   getWholeJournal,
   type Journal,
 } from "../../api/run.ts";
-import { type Heard, useAge } from "../../frame/age.tsx";
-import { isCrowded } from "../../frame/neighbours.ts";
+import { type Freshness, useDataAge } from "../../frame/age.tsx";
+import { hasManyTabs } from "../../frame/neighbours.ts";
 import { readSteps } from "../../model/read-steps.ts";
 import type { Step } from "../../model/step.ts";
 
@@ -44,15 +44,15 @@ function hideRefused(error: unknown): Journal {
 /** Loads a run and its journal, and keeps both up to date until the run ends. */
 export function useRun(id: string): Signal<FollowedRun> {
   const state = useSignal<FollowedRun>(NOTHING);
-  const heard = useSignal<Heard | undefined>(undefined);
-  useAge(heard);
+  const freshness = useSignal<Freshness | undefined>(undefined);
+  useDataAge(freshness);
   useEffect(() => {
     state.value = NOTHING;
     const follower = new RunFollower(id, (change) => {
       state.value = { ...state.peek(), ...change };
       const { run, problem } = state.peek();
       const is = problem !== undefined ? "stale" : run?.ended_at === null ? "live" : "read";
-      heard.value = run && { atMs: is === "stale" ? Date.parse(run.as_of) : Date.now(), is };
+      freshness.value = run && { atMs: is === "stale" ? Date.parse(run.as_of) : Date.now(), is };
     });
     return () => follower.close();
   }, [id]);
@@ -66,7 +66,7 @@ export function useRun(id: string): Signal<FollowedRun> {
  */
 class RunFollower {
   readonly #id: string;
-  readonly #tell: (change: Partial<FollowedRun>) => void;
+  readonly #notify: (change: Partial<FollowedRun>) => void;
   readonly #closing = new AbortController();
   #timer: ReturnType<typeof setTimeout> | undefined;
   #exampleTimer: ReturnType<typeof setTimeout> | undefined;
@@ -75,10 +75,10 @@ class RunFollower {
   #tries: number | null = null;
   #usual: Pick<InvocationView, "usual"> = {};
 
-  constructor(id: string, tell: (change: Partial<FollowedRun>) => void) {
+  constructor(id: string, onChange: (change: Partial<FollowedRun>) => void) {
     this.#id = id;
-    this.#tell = (change) => {
-      if (!this.#closing.signal.aborted) tell(change);
+    this.#notify = (change) => {
+      if (!this.#closing.signal.aborted) onChange(change);
     };
     void this.#load(true);
   }
@@ -103,17 +103,17 @@ class RunFollower {
       this.#journal = journal;
       this.#tries = run.tries;
       this.#usual = run.usual === undefined ? {} : { usual: run.usual };
-      this.#tell({ run, journal, problem: undefined });
+      this.#notify({ run, journal, problem: undefined });
       // The example is optional, so do not wait for it.
       if (!isOver && journal !== HIDDEN) void this.#loadExample(run);
     } catch (error) {
-      this.#tell({ problem: (error as Error).message });
-      if (!isPointless(error)) this.#again(follows);
+      this.#notify({ problem: (error as Error).message });
+      if (!isBadRequest(error)) this.#again(follows);
       return;
     }
     if (isOver || signal.aborted) return;
     // Poll if many tabs are open, because a stream would occupy one of their shared connections.
-    if (follows && !isCrowded() && this.#journal !== HIDDEN) this.#follow();
+    if (follows && !hasManyTabs() && this.#journal !== HIDDEN) this.#follow();
     else this.#again(follows);
   }
 
@@ -132,7 +132,7 @@ class RunFollower {
       return;
     }
     const journal = await getJournal(id, 0, signal).catch(() => undefined);
-    if (journal !== undefined) this.#tell({ example: { id, steps: journal.steps } });
+    if (journal !== undefined) this.#notify({ example: { id, steps: journal.steps } });
   }
 
   #follow(): void {
@@ -140,7 +140,7 @@ class RunFollower {
     this.#unfollow = followChanges(
       { invocation: this.#id },
       {
-        invocation: (run: ChangeEvents["invocation"]) => this.#hearRun(run),
+        invocation: (run: ChangeEvents["invocation"]) => this.#onRunChanged(run),
         steps: ({ length, steps }: ChangeEvents["steps"]) => {
           this.#merge(length, readSteps(steps));
         },
@@ -150,8 +150,8 @@ class RunFollower {
     );
   }
 
-  #hearRun(run: InvocationView): void {
-    this.#tell({ run: { ...run, ...this.#usual }, problem: undefined });
+  #onRunChanged(run: InvocationView): void {
+    this.#notify({ run: { ...run, ...this.#usual }, problem: undefined });
     if (run.tries === this.#tries && !ENDED.includes(run.state)) return;
     this.#tries = run.tries;
     // Failed attempts come with every page of the journal, so requesting its end is enough.
@@ -160,7 +160,7 @@ class RunFollower {
       ({ attempts }) => {
         if (this.#journal === undefined) return;
         this.#journal = { ...this.#journal, attempts };
-        this.#tell({ journal: this.#journal });
+        this.#notify({ journal: this.#journal });
       },
       () => undefined,
     );
@@ -173,6 +173,6 @@ class RunFollower {
     for (const step of changed) byIndex.set(step.index, step);
     const steps = [...byIndex.values()].sort((left, right) => left.index - right.index);
     this.#journal = { ...known, steps, length };
-    this.#tell({ journal: this.#journal });
+    this.#notify({ journal: this.#journal });
   }
 }

@@ -1,9 +1,9 @@
 import type { InvocationView } from "#core/api-types/views";
 import { getSummary } from "../../api/summary.ts";
-import { to } from "../../frame/place.ts";
+import { linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { oneLine } from "../../model/format.ts";
-import { mostOpen, PaceRow, PaceTable } from "../now/handler-paces.tsx";
+import { HandlerStatsRow, HandlerStatsTable, maxInProgress } from "../now/handler-paces.tsx";
 import { showsDay } from "../now/river.tsx";
 
 const EVERY_MS = 15_000;
@@ -24,23 +24,28 @@ export function HandlerContext({ run: { service, handler } }: { readonly run: In
   const shown = all
     .sort((left, right) => Number(right.handler === handler) - Number(left.handler === handler))
     .slice(0, SHOWN);
-  const scale = { top: mostOpen(shown), isDay: showsDay(summary) };
+  const scale = { top: maxInProgress(shown), isDay: showsDay(summary) };
   return (
     <section>
       <h2 class="caption users">
         {oneLine(service, 60)}, last {scale.isDay ? "24 hours" : "hour"}
       </h2>
-      <PaceTable>
+      <HandlerStatsTable>
         <tbody>
           {shown.map((each) => (
-            <PaceRow key={each.handler} of={each} isChosen={each.handler === handler} {...scale}>
-              <a href={to(["services", service], { steps: each.handler })}>
+            <HandlerStatsRow
+              key={each.handler}
+              of={each}
+              isChosen={each.handler === handler}
+              {...scale}
+            >
+              <a href={linkTo(["services", service], { steps: each.handler })}>
                 {oneLine(each.handler)}
               </a>
-            </PaceRow>
+            </HandlerStatsRow>
           ))}
         </tbody>
-      </PaceTable>
+      </HandlerStatsTable>
     </section>
   );
 }

@@ -7,7 +7,7 @@ import { stepAsOf } from "../../model/moments.ts";
 import { printTarget } from "../../model/read-steps.ts";
 import type { Step } from "../../model/step.ts";
 
-export interface Line {
+export interface StepLine {
   /**
    * The run whose journal contains the step. For the steps of an expanded call, this is the callee.
    */
@@ -46,14 +46,14 @@ const RESULT_CHARACTERS = 1_000;
 const AWAKEABLE_END = 4;
 const NONE: readonly FailedAttempt[] = [];
 
-export function linesOf(known: Known): Line[] {
+export function linesOf(known: Known): StepLine[] {
   const { steps, waits, next, attempts, words, onlyFailed, runId, depth = 0 } = known;
-  const place = { runId, depth };
+  const origin = { runId, depth };
   const idOf = (id: string) => (depth === 0 ? id : `${runId}.${id}`);
   const attemptsAt = Map.groupBy(attempts, ({ step_index }) => step_index);
   const waitsAt = Map.groupBy(waits, ({ step_index }) => step_index);
-  const places = new Set(waits.length === 0 ? [] : steps.map(({ index }) => index));
-  const happened = steps.map((step): Line => {
+  const indexes = new Set(waits.length === 0 ? [] : steps.map(({ index }) => index));
+  const happened = steps.map((step): StepLine => {
     const failed = attemptsAt.get(step.index) ?? NONE;
     return {
       runId,
@@ -69,8 +69,8 @@ export function linesOf(known: Known): Line[] {
     };
   });
   const awaited = waits
-    .filter(({ kind, step_index: index }) => kind !== "retry" && !places.has(index ?? -1))
-    .map((known): Line => {
+    .filter(({ kind, step_index: index }) => kind !== "retry" && !indexes.has(index ?? -1))
+    .map((known): StepLine => {
       // The journal does not record when the wait for a signal began, so use the end of the last
       // step.
       const lastMs = steps.at(-1)?.endMs;
@@ -79,19 +79,19 @@ export function linesOf(known: Known): Line[] {
         since: known.since ?? (lastMs ? new Date(lastMs).toISOString() : null),
       };
       const name = nameOf(wait);
-      const blank = { ...place, step: undefined, attempts: [], usualMs: undefined };
+      const blank = { ...origin, step: undefined, attempts: [], usualMs: undefined };
       return { id: `awaits ${name}`, kind: "awaits", name, state: "waiting", wait, ...blank };
     });
-  const expected = next.map(({ index, kind, name, startMs, endMs }): Line => {
+  const expected = next.map(({ index, kind, name, startMs, endMs }): StepLine => {
     const usualMs = endMs === undefined ? undefined : endMs - startMs;
-    const blank = { ...place, state: undefined, step: undefined, wait: undefined, attempts: [] };
+    const blank = { ...origin, state: undefined, step: undefined, wait: undefined, attempts: [] };
     return { id: `next-${index}`, kind, name, usualMs, ...blank };
   });
   const all = [...happened, ...awaited, ...expected];
   return words === "" && !onlyFailed ? all : all.filter((line) => matches(line, words, onlyFailed));
 }
 
-function matches(line: Line, words: string, onlyFailed: boolean): boolean {
+function matches(line: StepLine, words: string, onlyFailed: boolean): boolean {
   if (onlyFailed && line.state !== "failed" && line.attempts.length === 0) return false;
   const result = line.step?.result?.text.slice(0, RESULT_CHARACTERS) ?? "";
   return `${line.kind} ${line.name} ${result}`.toLowerCase().includes(words.toLowerCase());
@@ -105,7 +105,7 @@ function stateOf(step: Step, failures: number): string {
 }
 
 /** Returns the row as it was at `atMs`, if given. A step that began later has no state. */
-export function lineAsOf(line: Line, atMs: number | undefined): Line {
+export function lineAsOf(line: StepLine, atMs: number | undefined): StepLine {
   if (atMs === undefined || line.state === undefined) return line;
   const startMs = line.step?.startMs ?? Date.parse(line.wait?.since ?? "");
   if (startMs > atMs)
@@ -117,8 +117,8 @@ export function lineAsOf(line: Line, atMs: number | undefined): Line {
 }
 
 /** Merges consecutive steps of the same kind into one row if their names differ only in numbers. */
-export function foldRepeats(lines: readonly Line[]): readonly Line[] {
-  const folded: Line[] = [];
+export function foldRepeats(lines: readonly StepLine[]): readonly StepLine[] {
+  const folded: StepLine[] = [];
   for (const line of lines) {
     const last = folded.at(-1);
     const name = line.name.replaceAll(/\d+/g, "…");
@@ -141,13 +141,13 @@ export function foldRepeats(lines: readonly Line[]): readonly Line[] {
 
 /** Inserts the steps of each expanded call below the call's row. */
 export function unfoldCalls(
-  lines: readonly Line[],
-  unfolded: ReadonlyMap<string, readonly Line[]>,
-): readonly Line[] {
+  lines: readonly StepLine[],
+  unfolded: ReadonlyMap<string, readonly StepLine[]>,
+): readonly StepLine[] {
   if (unfolded.size === 0) return lines;
   // Expand each run only once, or two runs that wait for each other would recurse forever.
   const left = new Map(unfolded);
-  const unfold = (line: Line): readonly Line[] => {
+  const unfold = (line: StepLine): readonly StepLine[] => {
     const id = line.step?.calledId ?? "";
     const inner = left.get(id) ?? [];
     left.delete(id);

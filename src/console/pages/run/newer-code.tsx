@@ -1,14 +1,14 @@
 import { useSignal } from "@preact/signals";
 import type { ReplayReport } from "#core/api-types/replay-check";
 import type { InvocationView } from "#core/api-types/views";
-import { moveTo } from "../../api/calls.ts";
+import { moveToDeployment } from "../../api/calls.ts";
 import { getService, listDeployments, replayCalls } from "../../api/services.ts";
-import { to } from "../../frame/place.ts";
+import { linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { shortId } from "../../model/format.ts";
-import { Deed } from "../../parts/deed.tsx";
-import { Mark } from "../../parts/mark.tsx";
-import { Breakage } from "../deployments/replay-check.tsx";
+import { ActionButton } from "../../parts/deed.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
+import { ReplayProblemNotice } from "../deployments/replay-check.tsx";
 
 const EVERY_MS = 15_000;
 
@@ -35,10 +35,10 @@ export function NewerCode({ run }: { readonly run: InvocationView }) {
   const { latest, release } = state.value.value ?? {};
   // The new side of a running release is newer than the latest deployment.
   if (latest === undefined || latest === run.deployment || release === "running") return null;
-  const facts = { run, deployment: latest, isRolledBack: release === "rolled-back" };
+  const props = { run, deployment: latest, isRolledBack: release === "rolled-back" };
   // The key resets the check when steps are added, since its result is valid only for the steps
   // that it replayed.
-  return <Check key={`${latest} ${run.step_count}`} {...facts} />;
+  return <Check key={`${latest} ${run.step_count}`} {...props} />;
 }
 
 interface CheckProps {
@@ -55,29 +55,29 @@ function Check({ run, deployment, isRolledBack }: CheckProps) {
   const [problem] = report.value?.handlers[0]?.problems ?? [];
   const isFit = report.value?.calls === 1 && !report.value.unstarted && problem === undefined;
   const link = (
-    <a class="mono" href={to(["deployments", deployment])}>
+    <a class="mono" href={linkTo(["deployments", deployment])}>
       {shortId(deployment)}
     </a>
   );
   return (
     <section class="sheet newer-code" aria-label={isRolledBack ? "Rolled back" : "Newer code"}>
       <p role="status">
-        {(isFit || problem !== undefined) && <Mark state={isFit ? "succeeded" : "failed"} />}{" "}
+        {(isFit || problem !== undefined) && <StateIcon state={isFit ? "succeeded" : "failed"} />}{" "}
         {isRolledBack && <b>The code of this run was rolled back. </b>}
         Deployment {link} {verdictOf(report.value, isRolledBack)}{" "}
         <span class="small soft">A check replays the recorded steps; nothing is called.</span>
       </p>
       {isFit ? (
-        <Deed
+        <ActionButton
           key="move"
           name="Move it there"
           warning="It keeps its recorded steps."
-          run={() => moveTo(deployment, run)}
+          run={() => moveToDeployment(deployment, run)}
         />
       ) : (
-        <Deed name="Check" run={check} />
+        <ActionButton name="Check" run={check} />
       )}
-      {problem !== undefined && <Breakage found={problem} />}
+      {problem !== undefined && <ReplayProblemNotice found={problem} />}
     </section>
   );
 }

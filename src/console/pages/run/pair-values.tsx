@@ -3,7 +3,7 @@ import { getPayload } from "../../api/run.ts";
 import { useResource } from "../../frame/resource.ts";
 import type { StepPair } from "../../model/compare-steps.ts";
 import { printBytes, type Step } from "../../model/step.ts";
-import { Problem } from "../../parts/sentence.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { SideBySide } from "../../parts/side-by-side.tsx";
 import { LOADED_BYTES } from "./step-payload.tsx";
 
@@ -21,7 +21,7 @@ export function PairValues({ pair: { left, right }, ids: [own, other] }: PairVal
   return (
     <section class="sheet detail pair-values" aria-label="Values of the selected step">
       {value === undefined ? (
-        <Problem problem={problem} waitsFor="the values" />
+        <LoadStatus problem={problem} waitsFor="the values" />
       ) : (
         <SideBySide old={value[0]} next={value[1]} titles={["This run", "The other run"]} />
       )}

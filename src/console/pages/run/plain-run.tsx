@@ -1,8 +1,8 @@
 import type { InvocationView } from "#core/api-types/views";
 import type { Journal } from "../../api/run.ts";
 import { copyText } from "../../frame/copy.ts";
-import { useKeys } from "../../frame/keys.ts";
-import { show } from "../../frame/place.ts";
+import { useShortcuts } from "../../frame/keys.ts";
+import { setQuery } from "../../frame/place.ts";
 import { printRun } from "../../model/print-run.ts";
 
 interface PlainRunProps {
@@ -12,8 +12,8 @@ interface PlainRunProps {
 
 export function PlainRun({ run, journal }: PlainRunProps) {
   const text = printRun(run, journal);
-  const leave = (): void => show({ plain: undefined });
-  useKeys([{ key: "Escape", does: "back to the page", run: leave }]);
+  const leave = (): void => setQuery({ plain: undefined });
+  useShortcuts([{ key: "Escape", does: "back to the page", run: leave }]);
   return (
     <>
       <p class="buttons">

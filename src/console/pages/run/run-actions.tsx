@@ -1,9 +1,9 @@
 import type { InvocationView } from "#core/api-types/views";
 import { ENDED } from "#core/filter-words/index";
-import { type Change, changeInvocation, moveTo } from "../../api/calls.ts";
-import { go, place, to } from "../../frame/place.ts";
-import { Deed } from "../../parts/deed.tsx";
-import { obstacleOf } from "./step-deeds.tsx";
+import { changeInvocation, type InvocationAction, moveToDeployment } from "../../api/calls.ts";
+import { currentView, linkTo, navigate } from "../../frame/place.ts";
+import { ActionButton } from "../../parts/deed.tsx";
+import { rerunObstacleOf } from "./step-deeds.tsx";
 
 /**
  * Shows the actions available for a run in its current state. Actions that end the run need a
@@ -11,11 +11,15 @@ import { obstacleOf } from "./step-deeds.tsx";
  */
 export function RunActions({ run }: { readonly run: InvocationView }) {
   const { id, state } = run;
-  const change = (name: Change) => () => changeInvocation(id, name);
+  const change = (name: InvocationAction) => () => changeInvocation(id, name);
   if (ENDED.includes(state)) {
     return (
       <span class="buttons">
-        <Deed name="Run again…" obstacle={obstacleOf(run)} run={async () => offerRerun(id)} />
+        <ActionButton
+          name="Run again…"
+          obstacle={rerunObstacleOf(run)}
+          run={async () => offerRerun(id)}
+        />
       </span>
     );
   }
@@ -23,24 +27,24 @@ export function RunActions({ run }: { readonly run: InvocationView }) {
   return (
     <span class="buttons">
       {missing?.is_bound === true && missing.elsewhere !== null && (
-        <Deed
+        <ActionButton
           name="Resume on the latest deployment"
           warning="Its recorded steps are kept. The code there has to take the same steps so far."
-          run={() => moveTo("latest", run)}
+          run={() => moveToDeployment("latest", run)}
         />
       )}
       {state === "paused" || state === "failing" ? (
-        <Deed name={state === "paused" ? "Resume" : "Try now"} run={change("resume")} />
+        <ActionButton name={state === "paused" ? "Resume" : "Try now"} run={change("resume")} />
       ) : null}
       {state !== "paused" && state !== "queued" && state !== "scheduled" && (
-        <Deed name="Pause" run={change("pause")} />
+        <ActionButton name="Pause" run={change("pause")} />
       )}
-      <Deed
+      <ActionButton
         name="Cancel"
         warning="Its handler may clean up first. Its calls are cancelled as well."
         run={change("cancel")}
       />
-      <Deed
+      <ActionButton
         name="Kill"
         isGrave
         warning="It ends at once, without cleaning up. Its calls are killed as well."
@@ -52,5 +56,7 @@ export function RunActions({ run }: { readonly run: InvocationView }) {
 
 /** Opens the rerun form on the run's page. Lists of runs call this too. */
 export function offerRerun(id: string): void {
-  go(to(["invocations", id], { again: "yes" }), { replace: place.peek().path[1] === id });
+  navigate(linkTo(["invocations", id], { again: "yes" }), {
+    replace: currentView.peek().path[1] === id,
+  });
 }

@@ -6,20 +6,20 @@ import { printWord } from "#core/filter-words/index";
 import { listInvocations } from "../../api/invocations.ts";
 import { getObject } from "../../api/objects.ts";
 import { getOutcome, type Journal } from "../../api/run.ts";
-import { go, place, to } from "../../frame/place.ts";
+import { currentView, linkTo, navigate } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { formatCount, formatDuration, oneLine, visible } from "../../model/format.ts";
+import { escapeInvisible, formatCount, formatDuration, oneLine } from "../../model/format.ts";
 import { nameOfRun } from "../../model/payload-pairs.ts";
 import { printBytes, type Step } from "../../model/step.ts";
 import { isSlow, wordsOf } from "../../model/usual.ts";
 import { Card } from "../../parts/card.tsx";
-import { Mark } from "../../parts/mark.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
 import { Meter } from "../../parts/meter.tsx";
 import { PayloadView } from "../../parts/payload.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { StateCountList } from "../../parts/state-counts.tsx";
 import { formatTime } from "../../parts/time.tsx";
-import { KeyLine } from "../objects/key-line.tsx";
+import { LockQueue } from "../objects/key-line.tsx";
 import { PromiseCard, StateCard } from "./state-card.tsx";
 import { WholePayload } from "./step-payload.tsx";
 
@@ -64,7 +64,7 @@ function PayloadCards({ run, journal: { steps }, atMs }: Omit<RunCardsProps, "ti
         )}
         {input !== undefined && run.ended_at !== null && (
           <p class="buttons">
-            <button type="button" onClick={() => go(formFor(run))}>
+            <button type="button" onClick={() => navigate(formFor(run))}>
               Send again, edited
             </button>
           </p>
@@ -91,7 +91,7 @@ function PayloadCards({ run, journal: { steps }, atMs }: Omit<RunCardsProps, "ti
  */
 function formFor({ id, service, handler, key, scope, limit_key }: InvocationView): string {
   const call = { handler, key: key ?? undefined, scope: scope ?? undefined };
-  return to(["services", service], { ...call, limit_key: limit_key ?? undefined, again: id });
+  return linkTo(["services", service], { ...call, limit_key: limit_key ?? undefined, again: id });
 }
 
 function Outcome({ run, step }: { readonly run: InvocationView; readonly step: Step | undefined }) {
@@ -99,7 +99,7 @@ function Outcome({ run, step }: { readonly run: InvocationView; readonly step: S
   if (failure !== null) {
     return (
       <p class="excerpt users" data-state="failed">
-        [{failure.code}] {visible(failure.message)}
+        [{failure.code}] {escapeInvisible(failure.message)}
       </p>
     );
   }
@@ -113,7 +113,7 @@ function Outcome({ run, step }: { readonly run: InvocationView; readonly step: S
 /** Loads the result separately, since it may be retained longer than the journal. */
 function KeptResult({ id }: { readonly id: string }) {
   const { value, problem } = useResource(id, (signal) => getOutcome(id, signal)).state.value;
-  if (value === undefined) return <Problem problem={problem} waitsFor="the result" />;
+  if (value === undefined) return <LoadStatus problem={problem} waitsFor="the result" />;
   return (
     <PayloadView payload={{ text: printBytes(value), byteCount: value.length, isWhole: true }} />
   );
@@ -128,9 +128,9 @@ function LineCard({ run: { id, service, key, scope } }: { readonly run: Invocati
   return (
     <Card title={`In line for its key${value ? `: ${formatCount(value.waiting)}` : ""}`}>
       {value === undefined ? (
-        <Problem problem={problem} waitsFor="the line" />
+        <LoadStatus problem={problem} waitsFor="the line" />
       ) : (
-        <KeyLine object={value} own={id} />
+        <LockQueue object={value} own={id} />
       )}
     </Card>
   );
@@ -153,7 +153,7 @@ function PathCard({ path }: { readonly path: readonly PathStep[] }) {
             const { invocation, index, depth, count, took_ms, usual_ms, failed_tries } = step;
             const [kind, name] = wordsOf(step);
             const isBad = isSlow(took_ms, usual_ms) || failed_tries > 0;
-            const href = to(["invocations", invocation], { step: index?.toString() });
+            const href = linkTo(["invocations", invocation], { step: index?.toString() });
             return (
               <li key={`${invocation} ${index} ${name}`}>
                 <a class="ink users" href={href} style={{ paddingLeft: `${depth * 14}px` }}>
@@ -190,13 +190,13 @@ function LastRuns({ run }: { readonly run: InvocationView }) {
     ...rows.map((row) => (row.state === "succeeded" ? (row.took_ms ?? 0) : 0)),
   );
   const title = (
-    <a class="ink users" href={to(["invocations"], { show })}>
+    <a class="ink users" href={linkTo(["invocations"], { show })}>
       Last runs of {oneLine(run.handler, 60)}
     </a>
   );
   return (
     <Card title={title}>
-      {value === undefined && <Problem problem={problem} waitsFor="them" />}
+      {value === undefined && <LoadStatus problem={problem} waitsFor="them" />}
       {value !== undefined && <StateCountList counts={value.states} words={show} />}
       <ol class="timed">
         {rows.map((row) => (
@@ -217,8 +217,8 @@ function LastRun({ row, isOwn, mostMs }: LastRunProps) {
   const { id, state, created_at, ended_at, took_ms, error } = row;
   return (
     <li aria-current={isOwn}>
-      <a class="ink users" href={to(["invocations", id])}>
-        <Mark state={state} /> <span class="small soft">{formatTime(created_at)}</span>{" "}
+      <a class="ink users" href={linkTo(["invocations", id])}>
+        <StateIcon state={state} /> <span class="small soft">{formatTime(created_at)}</span>{" "}
         {oneLine(nameOfRun(row), 60)}
       </a>
       {state === "succeeded" ? (
@@ -232,7 +232,7 @@ function LastRun({ row, isOwn, mostMs }: LastRunProps) {
       {isOwn ? (
         <span class="small soft">this run</span>
       ) : (
-        <a class="small" href={to(place.value.path, { with: id })}>
+        <a class="small" href={linkTo(currentView.value.path, { with: id })}>
           compare
         </a>
       )}

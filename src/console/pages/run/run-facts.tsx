@@ -1,13 +1,13 @@
 import type { ComponentChildren } from "preact";
 import type { InvocationView, TraceView } from "#core/api-types/views";
 import type { Journal } from "../../api/run.ts";
-import { place, show, to, toObject } from "../../frame/place.ts";
-import { formatDuration, oneLine, shortId, visible } from "../../model/format.ts";
+import { currentView, linkTo, linkToObject, setQuery } from "../../frame/place.ts";
+import { escapeInvisible, formatDuration, oneLine, shortId } from "../../model/format.ts";
 import { Time } from "../../parts/time.tsx";
 import { Attempts } from "./attempts.tsx";
 import { CompleteWait } from "./complete-wait.tsx";
 import { nameOf } from "./lines.ts";
-import { obstacleOf, RunAgain, StepDeeds } from "./step-deeds.tsx";
+import { RunAgain, rerunObstacleOf, StepActions } from "./step-deeds.tsx";
 
 const KEY_CHARACTERS = 80;
 const GONE = {
@@ -16,19 +16,23 @@ const GONE = {
   unknown: "is not registered",
 } as const;
 
-interface RunFactsProps {
+interface RunDetailsProps {
   readonly run: InvocationView;
   readonly journal: Journal;
 }
 
 /** The panel with details of the run as a whole, shown while no step is selected. */
-export function RunFacts({ run, journal: { steps, attempts } }: RunFactsProps) {
+export function RunDetails({ run, journal: { steps, attempts } }: RunDetailsProps) {
   const { key, deployment, waiting_for: waits } = run;
   const [wait] = waits;
   const [input] = steps;
-  if (place.value.query.has("again") && input !== undefined && obstacleOf(run) === undefined) {
+  if (
+    currentView.value.query.has("again") &&
+    input !== undefined &&
+    rerunObstacleOf(run) === undefined
+  ) {
     const back = (
-      <button type="button" onClick={() => show({ again: undefined })}>
+      <button type="button" onClick={() => setQuery({ again: undefined })}>
         Not now
       </button>
     );
@@ -42,11 +46,11 @@ export function RunFacts({ run, journal: { steps, attempts } }: RunFactsProps) {
   const failing = steps.findLast(({ index, endMs }) => {
     return index === run.failure?.step_index && endMs === undefined;
   });
-  const isAsked = wait?.kind === "awakeable" || wait?.kind === "promise";
+  const canBeCompleted = wait?.kind === "awakeable" || wait?.kind === "promise";
   return (
     <aside class="sheet detail run-panel" aria-label="About this run">
       <h2 class="users">
-        {isAsked && waits.length === 1
+        {canBeCompleted && waits.length === 1
           ? `Answer ${oneLine(nameOf(wait))}`
           : failing
             ? oneLine(failing.name || "The step that fails")
@@ -57,59 +61,59 @@ export function RunFacts({ run, journal: { steps, attempts } }: RunFactsProps) {
         <CompleteWait key={nameOf(wait)} id={run.id} wait={wait} />
       )}
       {attempts.length > 0 && <Attempts attempts={attempts} />}
-      {failing && <StepDeeds key={failing.index} run={run} step={failing} steps={steps} />}
+      {failing && <StepActions key={failing.index} run={run} step={failing} steps={steps} />}
       <dl class="pairs">
-        <Fact name="Accepted">
+        <Detail name="Accepted">
           <Time at={run.created_at} />
-        </Fact>
+        </Detail>
         {run.ended_at !== null && (
-          <Fact name="Ended">
+          <Detail name="Ended">
             <Time at={run.ended_at} />
-          </Fact>
+          </Detail>
         )}
-        {run.usual && <Fact name="Usually takes">{formatDuration(run.usual.median_ms)}</Fact>}
-        {run.came_by !== null && <Fact name="Came by">{visible(run.came_by)}</Fact>}
+        {run.usual && <Detail name="Usually takes">{formatDuration(run.usual.median_ms)}</Detail>}
+        {run.came_by !== null && <Detail name="Came by">{escapeInvisible(run.came_by)}</Detail>}
         {run.expires_at !== null && (
-          <Fact name="Kept until">
+          <Detail name="Kept until">
             <Time at={run.expires_at} />
-          </Fact>
+          </Detail>
         )}
         {key !== null && (
-          <Fact name="Object">
-            <a class="users" href={toObject(run)} title={visible(key)}>
+          <Detail name="Object">
+            <a class="users" href={linkToObject(run)} title={escapeInvisible(key)}>
               {oneLine(key, KEY_CHARACTERS) || "(empty)"}
             </a>
-          </Fact>
+          </Detail>
         )}
         {deployment !== null && (
-          <Fact name="Runs on">
-            <a class="mono" href={to(["deployments", deployment])}>
+          <Detail name="Runs on">
+            <a class="mono" href={linkTo(["deployments", deployment])}>
               {shortId(deployment)}
             </a>
             {run.missing_code && <span class="tone-failing"> {GONE[run.missing_code.reason]}</span>}
-          </Fact>
+          </Detail>
         )}
         {run.restarted_from !== null && (
-          <Fact name="Restart of">
-            <a class="mono" href={to(["invocations", run.restarted_from])}>
+          <Detail name="Restart of">
+            <a class="mono" href={linkTo(["invocations", run.restarted_from])}>
               {shortId(run.restarted_from)}
             </a>
-          </Fact>
+          </Detail>
         )}
         {run.idempotency_key !== null && (
-          <Fact name="Idempotency key">
-            <span class="mono users">{visible(run.idempotency_key)}</span>
-          </Fact>
+          <Detail name="Idempotency key">
+            <span class="mono users">{escapeInvisible(run.idempotency_key)}</span>
+          </Detail>
         )}
-        {run.trace && <TraceFact trace={run.trace} />}
+        {run.trace && <TraceDetail trace={run.trace} />}
       </dl>
     </aside>
   );
 }
 
-function TraceFact({ trace: { id, url } }: { readonly trace: TraceView }) {
+function TraceDetail({ trace: { id, url } }: { readonly trace: TraceView }) {
   return (
-    <Fact name="Trace">
+    <Detail name="Trace">
       {url === null ? (
         <span class="mono users">{id}</span>
       ) : (
@@ -117,11 +121,17 @@ function TraceFact({ trace: { id, url } }: { readonly trace: TraceView }) {
           {id}
         </a>
       )}
-    </Fact>
+    </Detail>
   );
 }
 
-function Fact({ name, children }: { readonly name: string; readonly children: ComponentChildren }) {
+function Detail({
+  name,
+  children,
+}: {
+  readonly name: string;
+  readonly children: ComponentChildren;
+}) {
   return (
     <>
       <dt>{name}</dt>

@@ -1,16 +1,16 @@
 import type { InvocationList } from "#core/api-types/lists";
 import type { InvocationView, SentencePart, TimingView } from "#core/api-types/views";
 import { listInvocations } from "../../api/invocations.ts";
-import { place, to } from "../../frame/place.ts";
+import { currentView, linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { bothEnds, formatDuration } from "../../model/format.ts";
+import { formatDuration, truncateMiddle } from "../../model/format.ts";
 import { printTarget } from "../../model/read-steps.ts";
 import { toneOf } from "../../model/sentence.ts";
 import type { Step } from "../../model/step.ts";
-import { Mark } from "../../parts/mark.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
 import { SentenceParts } from "../../parts/sentence.tsx";
 import { Target } from "../../parts/target.tsx";
-import { Fields } from "../invocations/about.tsx";
+import { BusinessFieldTags } from "../invocations/about.tsx";
 import { CopyAs } from "./copy-as.tsx";
 import { RunActions } from "./run-actions.tsx";
 
@@ -27,7 +27,7 @@ interface HeadingProps {
 
 export function RunHeading({ run, timing, steps }: HeadingProps) {
   const { id, called_by: caller } = run;
-  const isFlames = place.value.query.has("flames");
+  const isFlames = currentView.value.query.has("flames");
   const why = [...describeWait(run, steps.at(-1)), ...(timing?.sentence ?? [])];
   const list = useResource<InvocationList>(
     id,
@@ -41,11 +41,11 @@ export function RunHeading({ run, timing, steps }: HeadingProps) {
   return (
     <header class="run-head">
       <p class="small soft">
-        <a href={to(["invocations"])}>Runs</a> ›{" "}
+        <a href={linkTo(["invocations"])}>Runs</a> ›{" "}
         {caller !== null && (
           <>
             called by{" "}
-            <a class="users" href={to(["invocations", caller.id])}>
+            <a class="users" href={linkTo(["invocations", caller.id])}>
               {printTarget(caller)}
             </a>{" "}
             ›{" "}
@@ -54,13 +54,13 @@ export function RunHeading({ run, timing, steps }: HeadingProps) {
         <span class="mono">{id}</span>
       </p>
       <h1>
-        <Mark state={run.state} />{" "}
+        <StateIcon state={run.state} />{" "}
         <Target
-          of={{ ...run, key: run.key && bothEnds(run.key, KEY_CHARACTERS) }}
-          room={Infinity}
+          of={{ ...run, key: run.key && truncateMiddle(run.key, KEY_CHARACTERS) }}
+          charactersMax={Infinity}
         />
       </h1>
-      <Fields about={list?.invocations[0]?.about} />
+      <BusinessFieldTags about={list?.invocations[0]?.about} />
       <SentenceParts
         parts={why.length === 0 ? run.sentence : [...run.sentence, { text: " " }, ...why]}
         tone={toneOf(run.state)}
@@ -71,7 +71,7 @@ export function RunHeading({ run, timing, steps }: HeadingProps) {
         {run.step_count > 0 && (
           <a
             class="button"
-            href={to(["invocations", id], { flames: isFlames ? undefined : "yes" })}
+            href={linkTo(["invocations", id], { flames: isFlames ? undefined : "yes" })}
             title="v"
           >
             {isFlames ? "Steps" : "Flames"}

@@ -3,30 +3,30 @@ import { useMemo } from "preact/hooks";
 import type { HandlerSteps, InvocationView } from "#core/api-types/views";
 import { findExample, getTiming, type Journal } from "../../api/run.ts";
 import { copyText } from "../../frame/copy.ts";
-import { flip } from "../../frame/flip.ts";
+import { toggle } from "../../frame/flip.ts";
 import { moveFocus } from "../../frame/focus.ts";
-import { useKeys } from "../../frame/keys.ts";
-import { go, goBack, place, show, to } from "../../frame/place.ts";
+import { useShortcuts } from "../../frame/keys.ts";
+import { currentView, goBack, linkTo, navigate, setQuery } from "../../frame/place.ts";
 import { formatCount } from "../../model/format.ts";
 import type { Step } from "../../model/step.ts";
-import { findUsual } from "../../model/usual.ts";
-import { Problem } from "../../parts/sentence.tsx";
+import { findUsualStep } from "../../model/usual.ts";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { CompareTable, NO_OTHER } from "./compare-table.tsx";
 import { Flames } from "./flames.tsx";
 import { type FollowedRun, useRun } from "./follow-run.ts";
 import { HandlerContext } from "./handler-context.tsx";
-import { foldRepeats, type Line, lineAsOf, linesOf, unfoldCalls } from "./lines.ts";
+import { foldRepeats, lineAsOf, linesOf, type StepLine, unfoldCalls } from "./lines.ts";
 import { NewerCode } from "./newer-code.tsx";
 import { PlainRun } from "./plain-run.tsx";
 import { offerRerun } from "./run-actions.tsx";
 import { RunCards } from "./run-cards.tsx";
-import { RunFacts } from "./run-facts.tsx";
+import { RunDetails } from "./run-facts.tsx";
 import { RunHeading } from "./run-heading.tsx";
-import { useOfRun } from "./run-resource.ts";
+import { useRunResource } from "./run-resource.ts";
 import { StepPanel } from "./step-panel.tsx";
 import { StepTable } from "./step-table.tsx";
-import { type Shown, Strip } from "./strip.tsx";
-import { type Travel, useTravel } from "./time-line.tsx";
+import { OverviewStrip, type VisibleRange } from "./strip.tsx";
+import { type TimeCursor, useTimeCursor } from "./time-line.tsx";
 import { useUnfoldedCalls } from "./unfolded-calls.ts";
 
 /** With fewer steps, the overview strip would add nothing to the rows. */
@@ -38,21 +38,21 @@ const FEW_LINES_MAX = 7;
 export function RunPage({ id }: { readonly id: string }) {
   const { run, journal, example, problem } = useRun(id).value;
   if (run === undefined || journal === undefined) {
-    return <Problem problem={problem} waitsFor="the run" isPage />;
+    return <LoadStatus problem={problem} waitsFor="the run" isPage />;
   }
-  if (place.value.query.has("plain")) return <PlainRun run={run} journal={journal} />;
+  if (currentView.value.query.has("plain")) return <PlainRun run={run} journal={journal} />;
   return (
     <>
-      <Problem problem={problem} />
+      <LoadStatus problem={problem} />
       <Run key={run.id} run={run} journal={journal} example={example} />
     </>
   );
 }
 
 function Run({ run, journal, example }: Omit<StepsProps, "usual" | "travel">) {
-  const { value: timing } = useOfRun(run, getTiming);
-  const travel = useTravel(journal);
-  const { query } = place.value;
+  const { value: timing } = useRunResource(run, getTiming);
+  const travel = useTimeCursor(journal);
+  const { query } = currentView.value;
   const { steps, next } = journal;
   const other = query.get("with");
   useRunKeys(run);
@@ -79,7 +79,7 @@ function Run({ run, journal, example }: Omit<StepsProps, "usual" | "travel">) {
           <Steps {...{ run, journal, example, travel }} usual={timing?.usual} />
         )}
         <RunCards run={run} journal={journal} timing={timing} atMs={travel.atMs}>
-          {hasNoSteps && <RunFacts run={run} journal={journal} />}
+          {hasNoSteps && <RunDetails run={run} journal={journal} />}
         </RunCards>
       </div>
       {steps.length < STRIP_STEPS_MIN && <HandlerContext run={run} />}
@@ -92,14 +92,14 @@ interface StepsProps {
   readonly journal: Journal;
   readonly example: FollowedRun["example"];
   readonly usual: HandlerSteps | null | undefined;
-  readonly travel: Travel;
+  readonly travel: TimeCursor;
 }
 
 function Steps({ run, journal, example, usual, travel }: StepsProps) {
   const { steps, attempts } = journal;
-  const shown = useSignal<Shown>({ from: undefined, to: undefined });
+  const shown = useSignal<VisibleRange>({ from: undefined, to: undefined });
   const unfolds = useSignal(false);
-  const { query } = place.value;
+  const { query } = currentView.value;
   const onlyFailed = query.get("failed") !== null;
   const words = query.get("steps") ?? "";
   const { waiting_for: waits } = run;
@@ -115,17 +115,17 @@ function Steps({ run, journal, example, usual, travel }: StepsProps) {
   }, [own, isFolded, calls.unfolded.value]);
   const named = query.get("step");
   const chosen = named === null ? -1 : lines.findIndex(({ id }) => id === named);
-  const choose = (index: number): void => show({ step: lines[index]?.id });
-  useKeys([
+  const choose = (index: number): void => setQuery({ step: lines[index]?.id });
+  useShortcuts([
     {
       key: "f",
       does: "failed steps only, or all",
-      run: () => show({ failed: onlyFailed ? undefined : "only", step: undefined }),
+      run: () => setQuery({ failed: onlyFailed ? undefined : "only", step: undefined }),
     },
     {
       key: "g",
       does: "fold steps that repeat",
-      run: () => show({ repeats: isFolded ? undefined : "folded", step: undefined }),
+      run: () => setQuery({ repeats: isFolded ? undefined : "folded", step: undefined }),
     },
     {
       key: "ArrowRight",
@@ -136,7 +136,7 @@ function Steps({ run, journal, example, usual, travel }: StepsProps) {
     {
       key: "t",
       does: "fold idle time, or show it",
-      run: () => flip(unfolds),
+      run: () => toggle(unfolds),
     },
   ]);
   const line = lines[chosen];
@@ -144,12 +144,12 @@ function Steps({ run, journal, example, usual, travel }: StepsProps) {
   return (
     <>
       {steps.length >= STRIP_STEPS_MIN && (
-        <Strip steps={steps} shown={shown} onPick={(step) => choose(lineOf(lines, step))} />
+        <OverviewStrip steps={steps} shown={shown} onPick={(step) => choose(lineOf(lines, step))} />
       )}
       {(onlyFailed || words !== "") && (
         <p class="soft">
           {lines.length} of {steps.length} steps are shown.{" "}
-          <a href={to(["invocations", run.id])}>Show all</a>
+          <a href={linkTo(["invocations", run.id])}>Show all</a>
         </p>
       )}
       <div class={`split run-split ${areFew ? "few-steps" : ""}`}>
@@ -168,13 +168,13 @@ function Steps({ run, journal, example, usual, travel }: StepsProps) {
           }}
         />
         {line === undefined ? (
-          <RunFacts run={run} journal={journal} />
+          <RunDetails run={run} journal={journal} />
         ) : (
           <StepPanel
             run={run}
             line={lineAsOf(line, travel.atMs)}
             steps={steps}
-            usual={line.depth === 0 ? findUsual(usual, line.step) : undefined}
+            usual={line.depth === 0 ? findUsualStep(usual, line.step) : undefined}
           />
         )}
       </div>
@@ -184,7 +184,7 @@ function Steps({ run, journal, example, usual, travel }: StepsProps) {
 
 /** Registers the shortcuts for a run that do not depend on the selected step. */
 function useRunKeys(run: InvocationView): void {
-  useKeys([
+  useShortcuts([
     { key: "Escape", does: "back", run: leave },
     ...(run.ended_at === null
       ? []
@@ -197,7 +197,7 @@ function useRunKeys(run: InvocationView): void {
     {
       key: "v",
       does: "show it with all that it called, as flames",
-      run: () => show({ flames: "yes", step: undefined }),
+      run: () => setQuery({ flames: "yes", step: undefined }),
     },
     { key: "y", does: "copy the link", run: () => void copyText(location.href) },
     {
@@ -207,7 +207,7 @@ function useRunKeys(run: InvocationView): void {
     },
     ...(run.called_by === null
       ? []
-      : [{ key: "p", does: "go to the caller", run: () => go(callerOf(run)) }]),
+      : [{ key: "p", does: "go to the caller", run: () => navigate(callerOf(run)) }]),
   ]);
 }
 
@@ -217,7 +217,7 @@ function useRunKeys(run: InvocationView): void {
 async function compare(run: InvocationView): Promise<void> {
   const found = run.restarted_from ?? (await findExample(run, new AbortController().signal));
   const other = found === undefined || found === "later" ? NO_OTHER : found;
-  show({ with: other, step: undefined, flames: undefined }, false);
+  setQuery({ with: other, step: undefined, flames: undefined }, false);
 }
 
 /**
@@ -231,16 +231,16 @@ function followingIn(example: FollowedRun["example"], count: number): readonly S
 /** Handles Escape: clears the selection on the page, or leaves the page if nothing is selected. */
 function leave(): void {
   const chosen = ["step", "at", "again", "with", "pair"];
-  if (!chosen.some((name) => place.peek().query.has(name))) goBack(to(["invocations"]));
-  else show(Object.fromEntries(chosen.map((name) => [name, undefined])));
+  if (!chosen.some((name) => currentView.peek().query.has(name))) goBack(linkTo(["invocations"]));
+  else setQuery(Object.fromEntries(chosen.map((name) => [name, undefined])));
 }
 
 function callerOf(run: InvocationView): string {
-  return to(["invocations", run.called_by?.id ?? ""]);
+  return linkTo(["invocations", run.called_by?.id ?? ""]);
 }
 
 /** Returns the index of a step's row, or of the next row if the step is hidden. */
-function lineOf(lines: readonly Line[], wanted: Step): number {
+function lineOf(lines: readonly StepLine[], wanted: Step): number {
   const own = lines.findIndex(({ step }) => step === wanted);
   if (own >= 0) return own;
   const after = lines.findIndex(({ step }) => step !== undefined && step.startMs >= wanted.startMs);

@@ -5,7 +5,7 @@ import { type Resource, useResource } from "../../frame/resource.ts";
 const EVERY_MS = 3_000;
 
 /** Loads data derived from a run, and reloads it only when the run has made progress. */
-export function useOfRun<T>(
+export function useRunResource<T>(
   run: InvocationView,
   load: (id: string, signal: AbortSignal) => Promise<T>,
 ): Resource<T> {

@@ -1,22 +1,22 @@
 /** Shows state and promises as they were before a run, or at a chosen time during it. */
 import type { InvocationView, PastValue } from "#core/api-types/views";
 import { getStateHistory } from "../../api/run.ts";
-import { to, toObject } from "../../frame/place.ts";
-import { formatBytes, oneLine, shortenIds, visible } from "../../model/format.ts";
-import { stateAsOf, stepAsOf, type ValueThen } from "../../model/moments.ts";
+import { linkTo, linkToObject } from "../../frame/place.ts";
+import { escapeInvisible, formatBytes, oneLine, shortenIds } from "../../model/format.ts";
+import { type StateValueAsOf, stateAsOf, stepAsOf } from "../../model/moments.ts";
 import type { Step } from "../../model/step.ts";
 import { Card } from "../../parts/card.tsx";
-import { Mark } from "../../parts/mark.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { formatTime } from "../../parts/time.tsx";
-import { useOfRun } from "./run-resource.ts";
+import { useRunResource } from "./run-resource.ts";
 
 /**
  * The maximum number of entries shown. If the state has more, those that the run changes come
  * first.
  */
 const SHOWN_MAX = 50;
-const SOURCES: Readonly<Record<ValueThen["source"], string>> = {
+const SOURCES: Readonly<Record<StateValueAsOf["source"], string>> = {
   read: "read by this run",
   written: "written by then",
   earlier: "left by an earlier run",
@@ -32,7 +32,7 @@ interface AsOfProps {
 }
 
 export function StateCard({ run, atMs }: AsOfProps) {
-  const { value: history, problem } = useOfRun(run, getStateHistory);
+  const { value: history, problem } = useRunResource(run, getStateHistory);
   const all = history === undefined ? [] : stateAsOf(history, atMs ?? 0);
   const changing = all.filter(({ becomes }) => becomes !== undefined);
   const values = all.length > SHOWN_MAX ? [...new Set([...changing, ...all])] : all;
@@ -41,14 +41,14 @@ export function StateCard({ run, atMs }: AsOfProps) {
   const title = (
     <>
       State {hasBegun ? when : "now"}, of{" "}
-      <a class="users" href={toObject(run)}>
+      <a class="users" href={linkToObject(run)}>
         {oneLine(run.key ?? "", 40)}
       </a>
     </>
   );
   return (
     <Card title={title}>
-      <Problem problem={problem} {...(history === undefined && { waitsFor: "the state" })} />
+      <LoadStatus problem={problem} {...(history === undefined && { waitsFor: "the state" })} />
       {history !== undefined && all.length === 0 && <p class="soft">No value is known.</p>}
       <dl class="state-then">
         {values.slice(0, SHOWN_MAX).map((each) => (
@@ -67,13 +67,13 @@ export function StateCard({ run, atMs }: AsOfProps) {
   );
 }
 
-function Value({ name, value, source, invocation, becomes }: ValueThen) {
+function Value({ name, value, source, invocation, becomes }: StateValueAsOf) {
   return (
     <div>
       <dt class="users">
-        <b>{visible(name)}</b>{" "}
+        <b>{escapeInvisible(name)}</b>{" "}
         {invocation !== null && INFERRED.includes(source) ? (
-          <a class="small" href={to(["invocations", invocation])}>
+          <a class="small" href={linkTo(["invocations", invocation])}>
             {SOURCES[source]}
           </a>
         ) : (
@@ -101,7 +101,9 @@ function Value({ name, value, source, invocation, becomes }: ValueThen) {
 
 function Text({ value }: Pick<PastValue, "value">) {
   if (value === null) return <span class="step-words">not set</span>;
-  return <>{visible(value.text) + (value.is_whole ? "" : `… (${formatBytes(value.bytes)})`)}</>;
+  return (
+    <>{escapeInvisible(value.text) + (value.is_whole ? "" : `… (${formatBytes(value.bytes)})`)}</>
+  );
 }
 
 /** Shows the promises and signals that the run awaited. The journal records no others. */
@@ -121,7 +123,7 @@ export function PromiseCard({
           return (
             <div key={index}>
               <dt class="users">
-                <Mark state={state} /> <b>{oneLine(shortenIds(name))}</b>{" "}
+                <StateIcon state={state} /> <b>{oneLine(shortenIds(name))}</b>{" "}
                 <span class="small soft">
                   {endMs === undefined ? "no result yet" : `came at ${formatTime(endMs)}`}
                 </span>

@@ -4,17 +4,17 @@ import type { ComponentChildren } from "preact";
 import { layOutJson, readJsonText } from "#base/json-text";
 import type { InvocationView, RerunBody } from "#core/api-types/views";
 import { completeWait, rerunInvocation } from "../../api/calls.ts";
-import { Refusal } from "../../api/client.ts";
+import { ApiRefusal } from "../../api/client.ts";
 import { getPayload } from "../../api/run.ts";
 import { takeFocus } from "../../frame/focus.ts";
-import { go, to } from "../../frame/place.ts";
+import { linkTo, navigate } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { counted, oneLine, visible } from "../../model/format.ts";
+import { counted, escapeInvisible, oneLine } from "../../model/format.ts";
 import { readInput } from "../../model/input.ts";
 import type { Step } from "../../model/step.ts";
-import { Deed } from "../../parts/deed.tsx";
+import { ActionButton } from "../../parts/deed.tsx";
 import { Form } from "../../parts/form.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { ResultForm } from "./complete-wait.tsx";
 
 const NAMED_MAX = 8;
@@ -23,20 +23,20 @@ const EDITED_BYTES_MAX = 256_000;
 const HAS_EFFECTS = ["run", "call", "send"];
 const TAKES_RESULTS = ["run", "call", "signal"];
 
-interface StepDeedsProps {
+interface StepActionsProps {
   readonly run: InvocationView;
   readonly step: Step;
   readonly steps: readonly Step[];
 }
 
 /** Returns the reason why a run cannot be rerun, or undefined if it can. */
-export function obstacleOf(run: InvocationView): string | undefined {
+export function rerunObstacleOf(run: InvocationView): string | undefined {
   if (run.service_type === "workflow") return "A workflow runs once for each key";
   if (run.ended_at === null) return "It has not ended yet";
   return run.step_count === 0 ? "Its journal was not kept, so its input is missing" : undefined;
 }
 
-export function StepDeeds(props: StepDeedsProps) {
+export function StepActions(props: StepActionsProps) {
   const { run, step } = props;
   const open = useSignal<"again" | "result" | undefined>(undefined);
   const opener = (form: typeof open.value, name: string, obstacle?: string) => (
@@ -67,7 +67,7 @@ export function StepDeeds(props: StepDeedsProps) {
   }
   if (isOpen) return <p class="buttons deeds">{opener("result", "Give it a result…")}</p>;
   if (run.ended_at === null) return null;
-  const obstacle = obstacleOf(run);
+  const obstacle = rerunObstacleOf(run);
   return (
     <p class="buttons deeds">
       {opener("again", "Run again from here…", obstacle)}
@@ -76,7 +76,7 @@ export function StepDeeds(props: StepDeedsProps) {
   );
 }
 
-type FormProps = StepDeedsProps & { readonly others: ComponentChildren };
+type FormProps = StepActionsProps & { readonly others: ComponentChildren };
 
 /**
  * The form that reruns from a step, keeping the earlier results. It lists the steps that will run
@@ -85,7 +85,7 @@ type FormProps = StepDeedsProps & { readonly others: ComponentChildren };
 export function RunAgain({ run, step, steps, others }: FormProps) {
   const { value: input, problem } = useEditable(run.id, steps[0]);
   const { rerun, objection } = useRerun(run);
-  if (input === undefined) return <Problem problem={problem} waitsFor="its input" />;
+  if (input === undefined) return <LoadStatus problem={problem} waitsFor="its input" />;
   const send = (text: (name: string) => string) => {
     const written = text("input").trim();
     const isChanged = input !== null && written !== input;
@@ -120,7 +120,7 @@ export function RunAgain({ run, step, steps, others }: FormProps) {
 function OtherResult({ run, step, steps, others }: FormProps) {
   const { value: result, problem } = useEditable(run.id, step);
   const { rerun, objection } = useRerun(run);
-  if (result === undefined) return <Problem problem={problem} waitsFor="its result" />;
+  if (result === undefined) return <LoadStatus problem={problem} waitsFor="its result" />;
   return (
     <>
       <ResultForm
@@ -171,11 +171,12 @@ function repeated(steps: readonly Step[], from: number): string {
  */
 function useRerun({ id }: InvocationView) {
   const refused = useSignal<{ body: RerunBody; message: string } | undefined>(undefined);
-  const start = async (body: RerunBody) => go(to(["invocations", await rerunInvocation(id, body)]));
+  const start = async (body: RerunBody) =>
+    navigate(linkTo(["invocations", await rerunInvocation(id, body)]));
   const rerun = async (body: RerunBody): Promise<void> => {
     refused.value = undefined;
     await start(body).catch((error: unknown) => {
-      if (!(error instanceof Refusal && error.code === "RERUN_STATE_CHANGED")) throw error;
+      if (!(error instanceof ApiRefusal && error.code === "RERUN_STATE_CHANGED")) throw error;
       refused.value = { body, message: error.message };
     });
   };
@@ -184,10 +185,10 @@ function useRerun({ id }: InvocationView) {
     <div class="notice bad" role="alert">
       {message.split("\n").map((line) => (
         <p key={line} class={line.startsWith(" ") ? "mono users" : ""}>
-          {visible(line.trim())}
+          {escapeInvisible(line.trim())}
         </p>
       ))}
-      <Deed
+      <ActionButton
         name="Force it"
         isGrave
         warning="The new run may overwrite the present values."

@@ -1,20 +1,26 @@
 import type { InvocationView, UsualStep } from "#core/api-types/views";
 import { calledStream } from "#core/journal/called-stream";
-import { show, to } from "../../frame/place.ts";
-import { counted, formatDuration, oneLine, shortenIds, visible } from "../../model/format.ts";
+import { linkTo, setQuery } from "../../frame/place.ts";
+import {
+  counted,
+  escapeInvisible,
+  formatDuration,
+  oneLine,
+  shortenIds,
+} from "../../model/format.ts";
 import type { Step } from "../../model/step.ts";
 import { formatTime } from "../../parts/time.tsx";
 import { Attempts } from "./attempts.tsx";
 import { CompleteWait } from "./complete-wait.tsx";
-import type { Line } from "./lines.ts";
-import { StepDeeds } from "./step-deeds.tsx";
+import type { StepLine } from "./lines.ts";
+import { StepActions } from "./step-deeds.tsx";
 import { StepPayload } from "./step-payload.tsx";
 import { StreamLink } from "./stream-link.tsx";
 
 interface StepPanelProps {
   readonly run: InvocationView;
   /** The selected row, as it was at the displayed time. */
-  readonly line: Line;
+  readonly line: StepLine;
   /** The current steps of the run, regardless of the displayed time. */
   readonly steps: readonly Step[];
   readonly usual: UsualStep | undefined;
@@ -28,8 +34,13 @@ export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
   return (
     <aside class="sheet detail run-panel" aria-label="Chosen step">
       <p class="small soft">
-        {standingOf(line)}
-        <button type="button" class="plain" title="Esc" onClick={() => show({ step: undefined })}>
+        {statusOf(line)}
+        <button
+          type="button"
+          class="plain"
+          title="Esc"
+          onClick={() => setQuery({ step: undefined })}
+        >
           Close
         </button>
       </p>
@@ -37,18 +48,18 @@ export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
         <span class="soft">{kind}</span> {oneLine(shortenIds(name))}
       </h2>
       {step !== undefined && <Times step={step} failures={attempts.length} usual={usual} />}
-      {wait?.kind === "awakeable" && <p class="mono users">{visible(wait.awakeable)}</p>}
+      {wait?.kind === "awakeable" && <p class="mono users">{escapeInvisible(wait.awakeable)}</p>}
       {wait !== undefined && <CompleteWait key={line.id} id={run.id} wait={wait} />}
       {step?.calledId !== undefined && (
         <p>
-          <a href={to(["invocations", step.calledId])}>Open the run that it called</a>
+          <a href={linkTo(["invocations", step.calledId])}>Open the run that it called</a>
         </p>
       )}
       {stream !== undefined && <StreamLink stream={stream} caller={own && run} />}
       {step?.failure !== undefined && (
         <section data-state="failed">
           <h3 class="caption">Failed for good</h3>
-          <p class="excerpt users">{visible(step.failure)}</p>
+          <p class="excerpt users">{escapeInvisible(step.failure)}</p>
         </section>
       )}
       {step !== undefined && (
@@ -57,13 +68,13 @@ export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
           <StepPayload id={line.runId} step={step} which="result" />
         </div>
       )}
-      {own !== undefined && <StepDeeds key={own.index} run={run} step={own} steps={steps} />}
+      {own !== undefined && <StepActions key={own.index} run={run} step={own} steps={steps} />}
       {attempts.length > 0 && <Attempts attempts={attempts} />}
     </aside>
   );
 }
 
-function standingOf({ step, wait, state }: Line): string {
+function statusOf({ step, wait, state }: StepLine): string {
   if (step === undefined) return wait === undefined ? "Has not begun" : "What it waits for";
   if (state === undefined || step.endMs === undefined) return `Step ${step.index}, no result yet`;
   return `Step ${step.index}, recorded${step.kind === "run" ? ": it never runs again" : ""}`;

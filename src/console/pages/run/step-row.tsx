@@ -1,27 +1,27 @@
 import type { HandlerSteps } from "#core/api-types/views";
 import { moveFocus } from "../../frame/focus.ts";
-import { to } from "../../frame/place.ts";
-import type { Axis, Stretch } from "../../model/axis.ts";
+import { linkTo } from "../../frame/place.ts";
+import type { Axis, TimeInterval } from "../../model/axis.ts";
 import { fitTarget, formatDuration, oneLine, shortenIds } from "../../model/format.ts";
 import { pairsOf } from "../../model/payload-pairs.ts";
 import { printTarget } from "../../model/read-steps.ts";
-import { findUsual, isSlow } from "../../model/usual.ts";
-import { Mark } from "../../parts/mark.tsx";
+import { findUsualStep, isSlow } from "../../model/usual.ts";
+import { StateIcon } from "../../parts/mark.tsx";
 import { Pairs } from "../invocations/about.tsx";
-import { type Line, lineAsOf } from "./lines.ts";
+import { lineAsOf, type StepLine } from "./lines.ts";
 
 const BAR_PIXELS_MIN = 3;
 const INDENT_PIXELS = 16;
 /** The number of characters available for the name of a call's target. */
-const NAME_ROOM = 28;
+const NAME_CHARACTERS = 28;
 /** A failed attempt gets its own cross only if it is more than this many pixels from the next. */
 const CROSS_PIXELS = 8;
 const RECORDED = "Its result is recorded: this step will never run again";
 
 interface StepRowProps {
-  readonly line: Line;
+  readonly line: StepLine;
   readonly axis: Axis;
-  readonly unfold: (line: Line) => void;
+  readonly unfold: (line: StepLine) => void;
   readonly nowMs: number;
   /** The time that the page shows. `lineX` is the position of its cursor, in pixels. */
   readonly atMs: number | undefined;
@@ -38,10 +38,10 @@ export function StepRow(props: StepRowProps) {
   const { line, axis, unfold, nowMs, atMs, lineX, usual, lastTime } = props;
   const then = lineAsOf(line, atMs);
   const { step, kind, name, depth, repeats } = line;
-  const stretch = stretchOf(line, nowMs);
+  const stretch = intervalOf(line, nowMs);
   const tookMs = stretch === undefined ? 0 : stretch.endMs - stretch.startMs;
   const isRecorded = then.step?.endMs !== undefined && kind === "run";
-  const isSlower = repeats === undefined && isSlow(tookMs, findUsual(usual, step)?.median_ms);
+  const isSlower = repeats === undefined && isSlow(tookMs, findUsualStep(usual, step)?.median_ms);
   return (
     <>
       <span class="number small soft">{step?.index}</span>
@@ -49,12 +49,12 @@ export function StepRow(props: StepRowProps) {
         class={`step ${then.state === undefined ? "expected" : ""}`}
         style={{ paddingLeft: `${depth * INDENT_PIXELS}px` }}
       >
-        {then.state === undefined ? <i class="mark" /> : <Mark state={then.state} />}
+        {then.state === undefined ? <i class="mark" /> : <StateIcon state={then.state} />}
         <span class="kind soft">{kind}</span>
         <b class={`users ${isRecorded ? "stands" : ""}`} title={isRecorded ? RECORDED : name}>
           {step?.called === undefined
             ? oneLine(shortenIds(name), 120)
-            : printTarget(fitTarget(step.called, NAME_ROOM))}
+            : printTarget(fitTarget(step.called, NAME_CHARACTERS))}
         </b>
         {repeats !== undefined && <span class="soft"> × {repeats}</span>}
         {step?.calledId !== undefined && (
@@ -83,7 +83,11 @@ export function StepRow(props: StepRowProps) {
 /**
  * Draws a step's duration as a bar. The part up to its last failed attempt has the failing colour.
  */
-function Bar({ line, stretch, axis }: Pick<StepRowProps, "line" | "axis"> & { stretch: Stretch }) {
+function Bar({
+  line,
+  stretch,
+  axis,
+}: Pick<StepRowProps, "line" | "axis"> & { stretch: TimeInterval }) {
   const [left, right] = [axis.x(stretch.startMs), axis.x(stretch.endMs)];
   const failures = line.attempts.map(({ at }) => axis.x(Date.parse(at)));
   const crosses = failures.filter(
@@ -111,7 +115,7 @@ function Result({ line, lastTime }: Pick<StepRowProps, "line" | "lastTime">) {
   if (lastTime !== undefined) {
     return (
       <span class="soft step-words">
-        comes next, as <a href={to(["invocations", lastTime])}>last time</a>
+        comes next, as <a href={linkTo(["invocations", lastTime])}>last time</a>
       </span>
     );
   }
@@ -141,7 +145,7 @@ function Result({ line, lastTime }: Pick<StepRowProps, "line" | "lastTime">) {
   return <Pairs pairs={pairsOf(value.text)} />;
 }
 
-function tookOf({ step, usualMs }: Line, stretch: Stretch | undefined): string {
+function tookOf({ step, usualMs }: StepLine, stretch: TimeInterval | undefined): string {
   if (usualMs !== undefined && usualMs >= 1) return `≈ ${formatDuration(usualMs)}`;
   if (stretch === undefined) return "";
   const tookMs = stretch.endMs - stretch.startMs;
@@ -149,7 +153,10 @@ function tookOf({ step, usualMs }: Line, stretch: Stretch | undefined): string {
   return tookMs < 1 ? "" : formatDuration(tookMs);
 }
 
-export function stretchOf({ step, wait, attempts }: Line, nowMs: number): Stretch | undefined {
+export function intervalOf(
+  { step, wait, attempts }: StepLine,
+  nowMs: number,
+): TimeInterval | undefined {
   if (step !== undefined) {
     const { startMs, endMs = Math.max(nowMs, startMs), works } = step;
     return { startMs, endMs, works: works && (step.endMs !== undefined || attempts.length > 0) };
@@ -159,7 +166,7 @@ export function stretchOf({ step, wait, attempts }: Line, nowMs: number): Stretc
   return { startMs, endMs: Math.max(nowMs, startMs), works: false };
 }
 
-function kindOfStretch({ state, step }: Line): string {
+function kindOfStretch({ state, step }: StepLine): string {
   if (state === "failed" || state === "failing") return state;
   if (step?.kind === "call") return "call";
   if (step?.kind === "input" || step?.kind === "output") return "edge";

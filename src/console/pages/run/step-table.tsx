@@ -2,32 +2,32 @@ import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import type { HandlerSteps, InvocationView } from "#core/api-types/views";
 import { moveFocus } from "../../frame/focus.ts";
-import { go, to } from "../../frame/place.ts";
-import { layOut } from "../../model/axis.ts";
-import { Rows } from "../../parts/rows.tsx";
+import { linkTo, navigate } from "../../frame/place.ts";
+import { layOutAxis } from "../../model/axis.ts";
+import { VirtualRows } from "../../parts/rows.tsx";
 import { useSize } from "../../parts/size.ts";
 import { formatTime, now } from "../../parts/time.tsx";
-import type { Line } from "./lines.ts";
-import { StepRow, stretchOf } from "./step-row.tsx";
-import { TimeHandle, type Travel } from "./time-line.tsx";
+import type { StepLine } from "./lines.ts";
+import { intervalOf, StepRow } from "./step-row.tsx";
+import { type TimeCursor, TimeHandle } from "./time-line.tsx";
 import { TimeMarks } from "./time-marks.tsx";
 
 /** A table with more rows than this uses a smaller row height. */
-const ROOMY_LINES_MAX = 12;
+const TALL_LINES_MAX = 12;
 const MEASURED_LINES = 100;
 
 interface StepTableProps {
   readonly run: InvocationView;
-  readonly lines: readonly Line[];
+  readonly lines: readonly StepLine[];
   readonly chosen: number;
   readonly choose: (index: number) => void;
   /** Shows the steps of a call below it, or hides them. */
-  readonly unfold: (line: Line) => void;
+  readonly unfold: (line: StepLine) => void;
   readonly folds: boolean;
   readonly exampleId: string | undefined;
   readonly usual: HandlerSteps | null | undefined;
-  readonly travel: Travel;
-  readonly onShown: (from: number, to: number) => void;
+  readonly travel: TimeCursor;
+  readonly onShown: (from: number, linkTo: number) => void;
 }
 
 /** The table of steps with their results, and a timeline scaled to the visible rows. */
@@ -36,14 +36,14 @@ export function StepTable(props: StepTableProps) {
   const originMs = Date.parse(run.started_at ?? run.created_at);
   const range = useSignal({ from: 0, to: 40 });
   const width = useSignal(0);
-  const lane = useSize(({ clientWidth }) => {
+  const timeline = useSize(({ clientWidth }) => {
     width.value = clientWidth;
   });
   const { from, to: end } = range.value;
   const nowMs = run.ended_at === null ? now.value : Date.parse(run.ended_at);
   const axis = useMemo(() => {
-    const stretches = lines.slice(from, end).flatMap((line) => stretchOf(line, nowMs) ?? []);
-    return layOut(stretches, { width: width.value - 8, originMs, folds });
+    const stretches = lines.slice(from, end).flatMap((line) => intervalOf(line, nowMs) ?? []);
+    return layOutAxis(stretches, { width: width.value - 8, originMs, folds });
   }, [lines, from, end, width.value, folds, nowMs]);
   const { atMs } = travel;
   const lineX = axis.x(atMs ?? Number.POSITIVE_INFINITY);
@@ -63,7 +63,7 @@ export function StepTable(props: StepTableProps) {
         )}
       </span>
       <span class="result">Result</span>
-      <span class="lane" ref={lane}>
+      <span class="lane" ref={timeline}>
         <TimeMarks axis={axis} />
         <TimeHandle travel={travel} axis={axis} x={lineX} />
       </span>
@@ -72,11 +72,11 @@ export function StepTable(props: StepTableProps) {
   );
   const shared = { axis, unfold, nowMs, atMs, lineX };
   return (
-    <Rows
+    <VirtualRows
       label="Steps"
       class={`run-steps ${atMs === undefined ? "" : "travels"}`}
       rows={lines}
-      height={lines.length > ROOMY_LINES_MAX ? 28 : 36}
+      height={lines.length > TALL_LINES_MAX ? 28 : 36}
       headHeight={34}
       style={{ "--names": `${namePixels(lines)}px` }}
       head={head}
@@ -98,16 +98,16 @@ export function StepTable(props: StepTableProps) {
 }
 
 /** Estimates the width of the name column from the first rows. Results get the remaining width. */
-function namePixels(lines: readonly Line[]): number {
+function namePixels(lines: readonly StepLine[]): number {
   const widths = lines.slice(0, MEASURED_LINES).map(({ name, depth, step }) => {
     return 7.5 * name.length + 16 * depth + (step?.calledId === undefined ? 0 : 40);
   });
   return Math.round(80 + Math.min(280, Math.max(130, ...widths)));
 }
 
-function openCalled({ step }: Line): void {
+function openCalled({ step }: StepLine): void {
   const id = step?.calledId;
-  if (id !== undefined) go(to(["invocations", id]));
+  if (id !== undefined) navigate(linkTo(["invocations", id]));
   // For other steps, focus the actions in the side panel.
   else moveFocus(".run-panel textarea, .run-panel .deeds button");
 }

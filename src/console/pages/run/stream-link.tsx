@@ -2,7 +2,7 @@ import { scopeMetadataOf } from "#core/api-types/registry";
 import type { TargetView } from "#core/api-types/views";
 import { streamInScope } from "#core/journal/called-stream";
 import { getService } from "../../api/services.ts";
-import { to } from "../../frame/place.ts";
+import { linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 
 interface StreamLinkProps {
@@ -22,7 +22,9 @@ export function StreamLink({ stream, caller }: StreamLinkProps) {
   );
   return (
     <p>
-      <a href={to(["streams", streamInScope(stream, scope, state.value.value)])}>Open the stream</a>
+      <a href={linkTo(["streams", streamInScope(stream, scope, state.value.value)])}>
+        Open the stream
+      </a>
     </p>
   );
 }

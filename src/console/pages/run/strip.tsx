@@ -1,6 +1,6 @@
 import type { ReadonlySignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
-import { LANES, stepAt } from "../../model/lanes.ts";
+import { STRIP_ROWS, stepAt } from "../../model/lanes.ts";
 import type { Step } from "../../model/step.ts";
 import { paint, useCanvas } from "../../parts/canvas.ts";
 
@@ -8,7 +8,7 @@ import { paint, useCanvas } from "../../parts/canvas.ts";
 const REACH_PIXELS = 4;
 const BLOCK_PIXELS = 3;
 
-export type Shown = Readonly<Record<"from" | "to", number | undefined>>;
+export type VisibleRange = Readonly<Record<"from" | "to", number | undefined>>;
 
 interface StripProps {
   readonly steps: readonly Step[];
@@ -16,12 +16,12 @@ interface StripProps {
    * The time range of the visible rows. It is a signal, so that scrolling re-renders only the
    * strip.
    */
-  readonly shown: ReadonlySignal<Shown>;
+  readonly shown: ReadonlySignal<VisibleRange>;
   readonly onPick: (step: Step) => void;
 }
 
 /** An overview strip that shows all steps of a run over time, however many there are. */
-export function Strip({ steps, shown, onPick }: StripProps) {
+export function OverviewStrip({ steps, shown, onPick }: StripProps) {
   const { from, to } = shown.value;
   const startMs = steps[0]?.startMs ?? 0;
   const endMs = useMemo(
@@ -40,7 +40,7 @@ export function Strip({ steps, shown, onPick }: StripProps) {
         const box = event.currentTarget.getBoundingClientRect();
         const found = stepAt(steps, {
           atMs: startMs + (lengthMs * (event.clientX - box.left)) / box.width,
-          lane: Math.floor((LANES * (event.clientY - box.top)) / box.height),
+          row: Math.floor((STRIP_ROWS * (event.clientY - box.top)) / box.height),
           reachMs: (lengthMs * REACH_PIXELS) / box.width,
         });
         if (found !== undefined) onPick(found);
@@ -58,25 +58,25 @@ function drawSteps(
   { startMs, lengthMs }: { readonly startMs: number; readonly lengthMs: number },
 ): void {
   const { clientWidth, clientHeight } = canvas;
-  const laneHeight = clientHeight / LANES;
+  const rowHeight = clientHeight / STRIP_ROWS;
   const pixelOf = (atMs: number) => Math.floor((clientWidth * (atMs - startMs)) / lengthMs);
   paint(canvas, (context, { running, waiting, failed }) => {
     const colours = [waiting, running, failed];
     // Thousands of steps can share the same pixels. Track how far each row and colour is drawn, to
     // draw each pixel only once.
-    const drawnTo = new Int32Array(LANES * colours.length);
+    const drawnTo = new Int32Array(STRIP_ROWS * colours.length);
     let drawn = -1;
     for (let index = 0; index < steps.length; index++) {
       const step = steps[index] as Step;
-      const lane = index % LANES;
+      const row = index % STRIP_ROWS;
       const colour = step.failure === undefined ? Number(step.works) : 2;
       const right = pixelOf(step.endMs ?? startMs + lengthMs) + BLOCK_PIXELS;
-      const left = Math.max(pixelOf(step.startMs), drawnTo[colour * LANES + lane] ?? 0);
+      const left = Math.max(pixelOf(step.startMs), drawnTo[colour * STRIP_ROWS + row] ?? 0);
       if (right - left < BLOCK_PIXELS) continue;
       if (colour !== drawn) context.fillStyle = colours[colour] ?? "";
       drawn = colour;
-      context.fillRect(left, lane * laneHeight + 1, right - left, laneHeight - 2);
-      drawnTo[colour * LANES + lane] = right;
+      context.fillRect(left, row * rowHeight + 1, right - left, rowHeight - 2);
+      drawnTo[colour * STRIP_ROWS + row] = right;
     }
   });
 }

@@ -1,13 +1,13 @@
 import { useSignal } from "@preact/signals";
 import type { Journal } from "../../api/run.ts";
-import { useKeys } from "../../frame/keys.ts";
-import { place, show } from "../../frame/place.ts";
+import { useShortcuts } from "../../frame/keys.ts";
+import { currentView, setQuery } from "../../frame/place.ts";
 import type { Axis } from "../../model/axis.ts";
 import { momentsOf, nextMoment } from "../../model/moments.ts";
 import { formatTime } from "../../parts/time.tsx";
 
 /** The time cursor, with which the user views a run as it was at an earlier time. */
-export interface Travel {
+export interface TimeCursor {
   /** The displayed time, or undefined for the present. */
   readonly atMs: number | undefined;
   /** The cursor's range: from just before the first step to the end of the last step. */
@@ -19,9 +19,9 @@ export interface Travel {
   move(direction: -1 | 1): void;
 }
 
-export function useTravel({ steps, attempts }: Journal): Travel {
+export function useTimeCursor({ steps, attempts }: Journal): TimeCursor {
   const dragged = useSignal<number | undefined>(undefined);
-  const named = Date.parse(place.value.query.get("at") ?? "");
+  const named = Date.parse(currentView.value.query.get("at") ?? "");
   const atMs = dragged.value ?? (Number.isNaN(named) ? undefined : named);
   const endsMs = [
     (steps[0]?.startMs ?? 1) - 1,
@@ -29,7 +29,7 @@ export function useTravel({ steps, attempts }: Journal): Travel {
   ] as const;
   const go = (toMs: number | undefined, more = {}): void => {
     dragged.value = undefined;
-    show({ at: toMs === undefined ? toMs : new Date(toMs).toISOString(), ...more });
+    setQuery({ at: toMs === undefined ? toMs : new Date(toMs).toISOString(), ...more });
   };
   const move = (direction: -1 | 1): void => {
     const failures = attempts.map(({ at }) => Date.parse(at));
@@ -37,7 +37,7 @@ export function useTravel({ steps, attempts }: Journal): Travel {
     const step = steps.findLast(({ startMs }) => toMs !== undefined && startMs <= toMs);
     go(toMs, { step: step && String(step.index) });
   };
-  useKeys([
+  useShortcuts([
     { key: "[", does: "a moment back in time", run: () => move(-1) },
     { key: "]", does: "a moment on", run: () => move(1) },
   ]);
@@ -48,7 +48,7 @@ export function useTravel({ steps, attempts }: Journal): Travel {
 }
 
 interface HandleProps {
-  readonly travel: Travel;
+  readonly travel: TimeCursor;
   readonly axis: Axis;
   /** The position of the cursor, in pixels. */
   readonly x: number;

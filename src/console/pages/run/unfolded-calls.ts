@@ -1,15 +1,15 @@
 import { useSignal } from "@preact/signals";
 import { getJournal } from "../../api/run.ts";
-import { type Line, linesOf } from "./lines.ts";
+import { linesOf, type StepLine } from "./lines.ts";
 
 /** Tracks the calls that are expanded in the step table, with their rows by the callee's id. */
 export function useUnfoldedCalls() {
-  const unfolded = useSignal<ReadonlyMap<string, readonly Line[]>>(new Map());
-  const idOf = (line: Line | undefined): string => line?.step?.calledId ?? "";
+  const unfolded = useSignal<ReadonlyMap<string, readonly StepLine[]>>(new Map());
+  const idOf = (line: StepLine | undefined): string => line?.step?.calledId ?? "";
   return {
     unfolded,
-    has: (line: Line | undefined) => unfolded.value.has(idOf(line)),
-    async unfold(line: Line | undefined): Promise<void> {
+    has: (line: StepLine | undefined) => unfolded.value.has(idOf(line)),
+    async unfold(line: StepLine | undefined): Promise<void> {
       const runId = idOf(line);
       if (line === undefined || runId === "") return;
       const { steps, attempts } = await getJournal(runId);
@@ -18,7 +18,7 @@ export function useUnfoldedCalls() {
       const lines = linesOf({ runId, depth, steps, attempts, ...nothing });
       unfolded.value = new Map([...unfolded.value, [runId, lines]]);
     },
-    fold(line: Line | undefined): void {
+    fold(line: StepLine | undefined): void {
       // If the row is a step inside an expanded call, collapse that call.
       const runId = unfolded.value.has(idOf(line)) ? idOf(line) : (line?.runId ?? "");
       const left = new Map(unfolded.value);

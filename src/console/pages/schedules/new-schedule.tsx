@@ -3,7 +3,7 @@ import { readJsonText } from "#base/json-text";
 import { putSchedule } from "../../api/schedules.ts";
 import { listServices } from "../../api/services.ts";
 import { takeFocus } from "../../frame/focus.ts";
-import { go, place, to } from "../../frame/place.ts";
+import { currentView, linkTo, navigate } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { Form } from "../../parts/form.tsx";
 
@@ -31,7 +31,7 @@ export function NewSchedule({ onCreate }: { readonly onCreate: () => void }) {
     };
     await putSchedule(name, definition, 0);
     onCreate();
-    go(to(["schedules", name]));
+    navigate(linkTo(["schedules", name]));
   };
   return (
     <Form class="form" action="Create" send={create}>
@@ -53,7 +53,7 @@ export function NewSchedule({ onCreate }: { readonly onCreate: () => void }) {
           list="handlers"
           autocomplete="off"
           placeholder="Service/handler, or Service/key/handler"
-          defaultValue={place.value.query.get("call") ?? ""}
+          defaultValue={currentView.value.query.get("call") ?? ""}
         />
         <datalist id="handlers">
           {handlers.map((handler) => (

@@ -1,14 +1,14 @@
 import { useSignal } from "@preact/signals";
 import type { FiringReply, ScheduleReply } from "#core/api-types/schedules";
 import { changeSchedule, deleteSchedule, getSchedule, putSchedule } from "../../api/schedules.ts";
-import { flip } from "../../frame/flip.ts";
-import { go, to } from "../../frame/place.ts";
+import { toggle } from "../../frame/flip.ts";
+import { linkTo, navigate } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { counted, oneLine, shortenIds, visible } from "../../model/format.ts";
-import { Deed } from "../../parts/deed.tsx";
+import { counted, escapeInvisible, oneLine, shortenIds } from "../../model/format.ts";
+import { ActionButton } from "../../parts/deed.tsx";
 import { JsonEditor } from "../../parts/json-editor.tsx";
-import { Mark } from "../../parts/mark.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { Ago, Time } from "../../parts/time.tsx";
 import { MARKS } from "./schedules-page.tsx";
 
@@ -28,7 +28,7 @@ export function SchedulePanel({ name, onChange }: PanelProps) {
   );
   const isEdited = useSignal(false);
   const { value, problem } = state.value;
-  if (value === undefined) return <Problem problem={problem} waitsFor="the schedule" />;
+  if (value === undefined) return <LoadStatus problem={problem} waitsFor="the schedule" />;
   const change = (kind: "pause" | "resume" | "trigger") => async () => {
     await changeSchedule(name, kind);
     refresh();
@@ -39,34 +39,37 @@ export function SchedulePanel({ name, onChange }: PanelProps) {
     <>
       <h2 class="users">{oneLine(name)}</h2>
       <Answer {...value} />
-      <Trouble {...value} />
+      <LastProblem {...value} />
       <dl class="pairs">
         <dt>Calls</dt>
         <dd class="users">
-          {visible(value.definition.call)}
+          {escapeInvisible(value.definition.call)}
           {value.definition.scope && ` in ${value.definition.scope}`}
         </dd>
         <dt>When</dt>
-        <dd class="users">{visible(value.when)}</dd>
+        <dd class="users">{escapeInvisible(value.when)}</dd>
       </dl>
       <div class="buttons">
-        <Deed name={isPaused ? "Resume" : "Pause"} run={change(isPaused ? "resume" : "pause")} />
-        <Deed name="Call now" run={change("trigger")} />
-        <button type="button" onClick={() => flip(isEdited)}>
+        <ActionButton
+          name={isPaused ? "Resume" : "Pause"}
+          run={change(isPaused ? "resume" : "pause")}
+        />
+        <ActionButton name="Call now" run={change("trigger")} />
+        <button type="button" onClick={() => toggle(isEdited)}>
           Edit
         </button>
-        <Deed
+        <ActionButton
           name="Delete"
           isGrave
           warning="This cannot be undone; running calls continue."
           run={async () => {
             await deleteSchedule(name);
-            go(to(["schedules"]));
+            navigate(linkTo(["schedules"]));
             onChange();
           }}
         />
       </div>
-      <Problem problem={problem} />
+      <LoadStatus problem={problem} />
       {isEdited.value && (
         <JsonEditor
           label="Definition"
@@ -86,7 +89,8 @@ export function SchedulePanel({ name, onChange }: PanelProps) {
 /** Says when the schedule is next due, or why it is not. */
 function Answer({ next, sentence, idle_reason }: ScheduleReply) {
   const reason = idle_reason ?? sentence;
-  if (next === null) return <p>{visible(reason.charAt(0).toUpperCase() + reason.slice(1))}.</p>;
+  if (next === null)
+    return <p>{escapeInvisible(reason.charAt(0).toUpperCase() + reason.slice(1))}.</p>;
   return (
     <p>
       Next <Ago at={next} />, at <Time at={next} />.
@@ -95,11 +99,11 @@ function Answer({ next, sentence, idle_reason }: ScheduleReply) {
 }
 
 /** Shows why the last firing did not succeed. */
-function Trouble({ results: [last] }: ScheduleReply) {
+function LastProblem({ results: [last] }: ScheduleReply) {
   if (last === undefined || last.reason === null) return null;
   return (
     <p class="excerpt users" data-state={last.outcome}>
-      {visible(last.reason)}
+      {escapeInvisible(last.reason)}
     </p>
   );
 }
@@ -134,9 +138,9 @@ interface RowProps extends FiringReply {
 function Row({ due, until, outcome, invocation_id: id, reason }: RowProps) {
   return (
     <li>
-      <span class="users" title={visible(reason ?? "")}>
-        <Mark state={MARKS[outcome] ?? outcome} />{" "}
-        {typeof id === "string" ? <a href={to(["invocations", id])}>{outcome}</a> : outcome}{" "}
+      <span class="users" title={escapeInvisible(reason ?? "")}>
+        <StateIcon state={MARKS[outcome] ?? outcome} />{" "}
+        {typeof id === "string" ? <a href={linkTo(["invocations", id])}>{outcome}</a> : outcome}{" "}
         <span class="soft">{oneLine(shortenIds(reason ?? ""))}</span>
       </span>
       <Time at={due} />

@@ -1,13 +1,13 @@
 import type { ScheduleReply } from "#core/api-types/schedules";
 import { listSchedules } from "../../api/schedules.ts";
-import { go, place, to } from "../../frame/place.ts";
+import { currentView, linkTo, navigate } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { counted, oneLine } from "../../model/format.ts";
-import { Mark } from "../../parts/mark.tsx";
-import { PageHead, Teach } from "../../parts/page-head.tsx";
-import { Rows } from "../../parts/rows.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
+import { EmptyState, PageHead } from "../../parts/page-head.tsx";
+import { VirtualRows } from "../../parts/rows.tsx";
 import { isNarrow } from "../../parts/screen.ts";
-import { Problem } from "../../parts/sentence.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { Ago } from "../../parts/time.tsx";
 import { NewSchedule } from "./new-schedule.tsx";
 import { SchedulePanel } from "./schedule-panel.tsx";
@@ -21,7 +21,7 @@ const RESULTS_SHOWN = 10;
 
 /** The schedules page: lists schedules with their next times and recent results. */
 export function SchedulesPage() {
-  const [, name] = place.value.path;
+  const [, name] = currentView.value.path;
   return <ScheduleList name={name} />;
 }
 
@@ -32,32 +32,35 @@ function everyMs({ length }: readonly ScheduleReply[]): number {
 function ScheduleList({ name }: { readonly name: string | undefined }) {
   const { state, refresh } = useResource("schedules", listSchedules, everyMs);
   const { value, problem } = state.value;
-  if (value === undefined) return <Problem problem={problem} waitsFor="schedules" isPage />;
+  if (value === undefined) return <LoadStatus problem={problem} waitsFor="schedules" isPage />;
   // A narrow screen fits either the list or one schedule.
-  const shown = name ?? (isNarrow.value ? undefined : (value.find(isTroubled) ?? value[0])?.name);
+  const shown =
+    name ?? (isNarrow.value ? undefined : (value.find(needsAttention) ?? value[0])?.name);
   const isListed = value.length > 0 && !(isNarrow.value && shown !== undefined);
   return (
     <>
       <PageHead {...describe(value)}>
-        <a class="button" href={to(["schedules", "new"])}>
+        <a class="button" href={linkTo(["schedules", "new"])}>
           New schedule
         </a>
       </PageHead>
-      <Problem problem={problem} />
+      <LoadStatus problem={problem} />
       {value.length === 0 && shown === undefined && (
-        <Teach command="stet schedules create nightly --call Reports/build --cron '0 3 * * *'">
+        <EmptyState command="stet schedules create nightly --call Reports/build --cron '0 3 * * *'">
           A schedule calls a handler at the times of your choice:
-        </Teach>
+        </EmptyState>
       )}
       <div class="split fills">
         {isListed && (
-          <Rows
+          <VirtualRows
             label="Schedules"
             class="schedules"
             rows={value}
             height={isNarrow.value ? 48 : 40}
             chosen={value.findIndex((each) => each.name === shown)}
-            choose={(each) => go(to(["schedules", each.name]), { replace: !isNarrow.value })}
+            choose={(each) =>
+              navigate(linkTo(["schedules", each.name]), { replace: !isNarrow.value })
+            }
             row={(schedule) => <ScheduleRow {...schedule} />}
           />
         )}
@@ -106,7 +109,7 @@ function describe(all: readonly ScheduleReply[]) {
   return { strong: "No schedule has stopped or failed", rest: ".", tone: "plain", lead } as const;
 }
 
-function isTroubled(schedule: ScheduleReply): boolean {
+function needsAttention(schedule: ScheduleReply): boolean {
   return schedule.state === "stopped" || isFailing(schedule);
 }
 
@@ -130,8 +133,8 @@ function ScheduleRow(schedule: ScheduleReply) {
   return (
     <>
       <span class="what">
-        <Mark state={mark} />{" "}
-        <a class="users" href={to(["schedules", name])} tabIndex={-1}>
+        <StateIcon state={mark} />{" "}
+        <a class="users" href={linkTo(["schedules", name])} tabIndex={-1}>
           <b>{oneLine(name, 80)}</b>
         </a>
       </span>
@@ -141,7 +144,7 @@ function ScheduleRow(schedule: ScheduleReply) {
           .slice(0, RESULTS_SHOWN)
           .toReversed()
           .map(({ outcome, due, cause }) => (
-            <Mark key={`${due} ${cause}`} state={MARKS[outcome] ?? outcome} />
+            <StateIcon key={`${due} ${cause}`} state={MARKS[outcome] ?? outcome} />
           ))}
       </span>
       <span class="took number">{next !== null && <Ago at={next} />}</span>

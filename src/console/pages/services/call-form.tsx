@@ -3,27 +3,27 @@ import { readJsonText } from "#base/json-text";
 import type { ServiceReply } from "#core/api-types/registry";
 import { callHandler } from "../../api/calls.ts";
 import { getPayload } from "../../api/run.ts";
-import { flip } from "../../frame/flip.ts";
-import { go, place, to } from "../../frame/place.ts";
+import { toggle } from "../../frame/flip.ts";
+import { currentView, linkTo, navigate } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { exampleOf } from "../../model/example-of.ts";
 import { formatBytes } from "../../model/format.ts";
-import { type Input, readInput, toBase64 } from "../../model/input.ts";
+import { type EditableInput, readInput, toBase64 } from "../../model/input.ts";
 import { Form } from "../../parts/form.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 
 /**
  * A form that calls a handler and opens the new run. The URL may preset the handler, key and input,
  * or name a run in `again` whose input is resent.
  */
 export function CallForm({ service }: { readonly service: ServiceReply }) {
-  const { query } = place.value;
+  const { query } = currentView.value;
   const handler = useSignal(
     query.get("handler") ?? query.get("steps") ?? service.handlers[0]?.name ?? "",
   );
   const schema = service.handlers.find(({ name }) => name === handler.value)?.input_json_schema;
   const again = query.get("again");
-  const { state: earlier } = useResource(again ?? "", async (): Promise<Input> => {
+  const { state: earlier } = useResource(again ?? "", async (): Promise<EditableInput> => {
     if (again === null) return { text: query.get("input") ?? undefined };
     return readInput(await getPayload(again, 0, "result"));
   });
@@ -41,7 +41,7 @@ export function CallForm({ service }: { readonly service: ServiceReply }) {
       ...(text("limit_key") === "" ? {} : { limit_key: text("limit_key") }),
       ...(delay === "" ? {} : { delay }),
     });
-    go(to(["invocations", id]));
+    navigate(linkTo(["invocations", id]));
   };
   return (
     <Form class="form" action="Call" isReady={given !== undefined} send={call}>
@@ -90,7 +90,7 @@ export function CallForm({ service }: { readonly service: ServiceReply }) {
         <p class="buttons">
           The same input is sent again, all {formatBytes(given.bytes.length)} of it. It is too long
           to be changed here, or no JSON.
-          <button type="button" onClick={() => flip(writesNew)}>
+          <button type="button" onClick={() => toggle(writesNew)}>
             Write another
           </button>
         </p>
@@ -107,7 +107,7 @@ export function CallForm({ service }: { readonly service: ServiceReply }) {
         </label>
       )}
       {given === undefined && (
-        <Problem problem={earlier.value.problem} waitsFor="the input of the earlier run" />
+        <LoadStatus problem={earlier.value.problem} waitsFor="the input of the earlier run" />
       )}
     </Form>
   );

@@ -1,12 +1,12 @@
 import type { HandlerSteps, UsualStep } from "#core/api-types/views";
 import { getHandlerSteps } from "../../api/services.ts";
-import { to } from "../../frame/place.ts";
+import { linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { counted, formatCount, formatDuration, oneLine } from "../../model/format.ts";
 import { wordsOf } from "../../model/usual.ts";
 import { Card } from "../../parts/card.tsx";
 import { Meter } from "../../parts/meter.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 
 const EVERY_MS = 15_000;
 /**
@@ -29,7 +29,7 @@ export function StepTimes({ service, handler }: HandlerStepsProps) {
   return (
     <Card title={`Where the time of ${oneLine(handler, 60)} goes`}>
       {value === undefined ? (
-        <Problem problem={problem} waitsFor="its steps" />
+        <LoadStatus problem={problem} waitsFor="its steps" />
       ) : (
         <Steps {...value} />
       )}
@@ -91,7 +91,7 @@ function percent({ share }: UsualStep): string {
 function Row({ step, sampled }: { readonly step: UsualStep; readonly sampled: number }) {
   const { share, median_ms, p95_ms, count, failed_tries: failed, slowest } = step;
   const [kind, name] = wordsOf(step);
-  const href = to(["invocations", slowest.invocation], { step: slowest.index?.toString() });
+  const href = linkTo(["invocations", slowest.invocation], { step: slowest.index?.toString() });
   return (
     <tr>
       <td class="users">

@@ -4,21 +4,21 @@ import type { HandlerSummary, Summary } from "#core/api-types/lists";
 import type { ServiceReply } from "#core/api-types/registry";
 import { listServices } from "../../api/services.ts";
 import { getSummary } from "../../api/summary.ts";
-import { flip } from "../../frame/flip.ts";
+import { toggle } from "../../frame/flip.ts";
 import { livePause } from "../../frame/neighbours.ts";
-import { place, to } from "../../frame/place.ts";
+import { currentView, linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { counted, formatDuration, oneLine, shortId, visible } from "../../model/format.ts";
+import { counted, escapeInvisible, formatDuration, oneLine, shortId } from "../../model/format.ts";
 import { sum } from "../../model/troubles.ts";
 import { Card } from "../../parts/card.tsx";
-import { PageHead, Teach } from "../../parts/page-head.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { EmptyState, PageHead } from "../../parts/page-head.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { Warnings } from "../../parts/warnings.tsx";
-import { mostOpen, PaceRow, PaceTable } from "../now/handler-paces.tsx";
+import { HandlerStatsRow, HandlerStatsTable, maxInProgress } from "../now/handler-paces.tsx";
 import { showsDay } from "../now/river.tsx";
 import { CallForm } from "./call-form.tsx";
 import { StepTimes } from "./handler-steps.tsx";
-import { InForce } from "./in-force.tsx";
+import { MetadataEffects } from "./in-force.tsx";
 import { SettingTable } from "./setting-table.tsx";
 
 /** Services are polled slowly: they change only on registration, and the response can be large. */
@@ -32,8 +32,8 @@ export function ServicesPage() {
   const { state, refresh } = useResource("services", listServices, () => EVERY_MS);
   const summary = useResource("summary", getSummary, livePause).state.value.value;
   const { value, problem } = state.value;
-  if (value === undefined) return <Problem problem={problem} waitsFor="services" isPage />;
-  const [, name] = place.value.path;
+  if (value === undefined) return <LoadStatus problem={problem} waitsFor="services" isPage />;
+  const [, name] = currentView.value.path;
   const service = value.find((each) => each.name === name);
   if (service !== undefined) {
     return <OneService key={name} service={service} summary={summary} onChange={refresh} />;
@@ -41,25 +41,25 @@ export function ServicesPage() {
   if (name !== undefined) {
     return (
       <p class="sheet empty users">
-        No service is called {visible(name)}. <a href={to(["services"])}>Show all</a>
+        No service is called {escapeInvisible(name)}. <a href={linkTo(["services"])}>Show all</a>
       </p>
     );
   }
   return (
     <>
       <PageHead {...describe(value, summary)} tone="plain" />
-      <Problem problem={problem} />
+      <LoadStatus problem={problem} />
       {value.length === 0 ? (
-        <Teach command="stet deployments register http://localhost:9080">
+        <EmptyState command="stet deployments register http://localhost:9080">
           Start your service, then tell Stet its address:
-        </Teach>
+        </EmptyState>
       ) : (
-        <PaceTable>
+        <HandlerStatsTable>
           {value.map((each) => (
             <Handlers key={each.name} service={each} summary={summary}>
               <tr class="group">
                 <td>
-                  <a class="users" href={to(["services", each.name])}>
+                  <a class="users" href={linkTo(["services", each.name])}>
                     <b>{oneLine(each.name)}</b>
                   </a>
                   <span class="small soft">
@@ -69,7 +69,7 @@ export function ServicesPage() {
               </tr>
             </Handlers>
           ))}
-        </PaceTable>
+        </HandlerStatsTable>
       )}
     </>
   );
@@ -103,14 +103,14 @@ function Origin({ service }: { readonly service: ServiceReply }) {
   return (
     <>
       {KINDS[ty]}, revision {revision}, on{" "}
-      <a class="mono" href={to(["deployments", deployment_id])}>
+      <a class="mono" href={linkTo(["deployments", deployment_id])}>
         {shortId(deployment_id)}
       </a>
       {!service.public && ", not for clients"}
       {ty !== "Service" && (
         <>
           {" · "}
-          <a href={to(["objects", name])}>Keys</a>
+          <a href={linkTo(["objects", name])}>Keys</a>
         </>
       )}
     </>
@@ -147,24 +147,27 @@ function Handlers({ service, summary, chosen, children }: HandlersProps) {
   const shown = (isWhole.value ? all : all.slice(0, SHOWN)).toSorted((left, right) =>
     left.handler.localeCompare(right.handler),
   );
-  const scale = { top: mostOpen(summary?.handlers ?? []), isDay: !!summary && showsDay(summary) };
+  const scale = {
+    top: maxInProgress(summary?.handlers ?? []),
+    isDay: !!summary && showsDay(summary),
+  };
   return (
     <tbody>
       {children}
       {shown.map((each) => (
-        <PaceRow key={each.handler} of={each} isChosen={each.handler === chosen} {...scale}>
+        <HandlerStatsRow key={each.handler} of={each} isChosen={each.handler === chosen} {...scale}>
           <a
-            href={to(["services", service.name], { steps: each.handler })}
+            href={linkTo(["services", service.name], { steps: each.handler })}
             title="Its steps, sorted by time"
           >
             {oneLine(each.handler)}
           </a>
-        </PaceRow>
+        </HandlerStatsRow>
       ))}
       {shown.length < all.length && (
         <tr>
           <td>
-            <button type="button" class="plain" onClick={() => flip(isWhole)}>
+            <button type="button" class="plain" onClick={() => toggle(isWhole)}>
               {counted(all.length - shown.length, "more handler")}
             </button>
           </td>
@@ -181,7 +184,7 @@ function Handlers({ service, summary, chosen, children }: HandlersProps) {
 function timedHandler(props: ServiceProps): string | undefined {
   const succeeded = ({ counts }: HandlerSummary) => counts.succeeded ?? 0;
   const [busiest] = handlersOf(props).sort((left, right) => succeeded(right) - succeeded(left));
-  return place.value.query.get("steps") ?? (props.summary && busiest?.handler);
+  return currentView.value.query.get("steps") ?? (props.summary && busiest?.handler);
 }
 
 function OneService({ service, summary, onChange }: ServiceProps & { onChange: () => void }) {
@@ -190,13 +193,15 @@ function OneService({ service, summary, onChange }: ServiceProps & { onChange: (
   return (
     <>
       <PageHead strong={oneLine(name)} rest="" tone="plain" lead={<Origin service={service} />} />
-      {typeof documentation === "string" && <p class="lead users">{visible(documentation)}</p>}
+      {typeof documentation === "string" && (
+        <p class="lead users">{escapeInvisible(documentation)}</p>
+      )}
       <Warnings texts={service.warnings} />
-      <PaceTable>
+      <HandlerStatsTable>
         <Handlers service={service} summary={summary} chosen={timed} />
-      </PaceTable>
+      </HandlerStatsTable>
       {timed !== undefined && <StepTimes service={name} handler={timed} />}
-      <InForce service={service} />
+      <MetadataEffects service={service} />
       <div class="service-forms">
         <Card title="Call a handler">
           <CallForm service={service} />

@@ -1,14 +1,14 @@
 import { useSignal } from "@preact/signals";
 import { describeForecast } from "#core/api-types/expiry";
 import type { ServiceSetting } from "#core/api-types/views";
-import { changeSettings, foresee, getSettings } from "../../api/services.ts";
-import { flip } from "../../frame/flip.ts";
+import { changeSettings, forecastExpiry, getSettings } from "../../api/services.ts";
+import { toggle } from "../../frame/flip.ts";
 import { takeFocus } from "../../frame/focus.ts";
 import { useResource } from "../../frame/resource.ts";
-import { visible } from "../../model/format.ts";
-import { Deed } from "../../parts/deed.tsx";
+import { escapeInvisible } from "../../model/format.ts";
+import { ActionButton } from "../../parts/deed.tsx";
 import { Form } from "../../parts/form.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 
 const SOURCES: Readonly<Record<ServiceSetting["from"], string>> = {
   service: "set in its code",
@@ -35,23 +35,25 @@ interface SettingTableProps {
 export function SettingTable({ service, onChange }: SettingTableProps) {
   const { state, refresh } = useResource(service, (signal) => getSettings(service, signal));
   const { value, problem } = state.value;
-  const asked = useSignal<{ readonly changes: object; readonly text: string } | null>(null);
+  const pending = useSignal<{ readonly changes: object; readonly text: string } | null>(null);
   const apply = async (changes: object): Promise<void> => {
     await changeSettings(service, changes);
-    asked.value = null;
+    pending.value = null;
     refresh();
     onChange();
   };
   const change = async (changes: object): Promise<void> => {
-    asked.value = null;
-    const [forecast] = await foresee(await changeSettings(service, { ...changes, dry_run: true }));
+    pending.value = null;
+    const [forecast] = await forecastExpiry(
+      await changeSettings(service, { ...changes, dry_run: true }),
+    );
     if (forecast === undefined) await apply(changes);
-    else asked.value = { changes, text: describeForecast(forecast) };
+    else pending.value = { changes, text: describeForecast(forecast) };
   };
-  const question = asked.value;
+  const prompt = pending.value;
   return (
     <>
-      <Problem problem={problem} />
+      <LoadStatus problem={problem} />
       <div class="wide">
         <table class="table settings">
           <tbody>
@@ -65,15 +67,15 @@ export function SettingTable({ service, onChange }: SettingTableProps) {
           </tbody>
         </table>
       </div>
-      {question && (
+      {prompt && (
         <p class="notice users" role="alert">
-          {visible(question.text)} Nothing is changed yet.{" "}
-          <Deed name="Let them expire" isGrave run={() => apply(question.changes)} />{" "}
+          {escapeInvisible(prompt.text)} Nothing is changed yet.{" "}
+          <ActionButton name="Let them expire" isGrave run={() => apply(prompt.changes)} />{" "}
           <button
             type="button"
             ref={takeFocus}
             onClick={() => {
-              asked.value = null;
+              pending.value = null;
             }}
           >
             No
@@ -120,21 +122,21 @@ function Row({ setting, change }: RowProps) {
       </td>
       <td class="users">
         {SOURCES[from]}
-        {handlers.length > 0 && `; of their own: ${visible(handlers.join(", "))}`}
+        {handlers.length > 0 && `; of their own: ${escapeInvisible(handlers.join(", "))}`}
       </td>
       <td>
         {from === "operator" && isOfExpiry(setting) && (
-          <Deed name="Withdraw" run={() => change({ withdraw: [name] })} />
+          <ActionButton name="Withdraw" run={() => change({ withdraw: [name] })} />
         )}
         {typeof value === "boolean" ? (
-          <Deed {...deedOf(name, value)} run={() => change({ [name]: !value })} />
+          <ActionButton {...toggleButtonOf(name, value)} run={() => change({ [name]: !value })} />
         ) : (
           can_change && (
             <button
               type="button"
               class="plain"
               aria-label={`Change ${name.replaceAll("_", " ")}`}
-              onClick={() => flip(isOpen)}
+              onClick={() => toggle(isOpen)}
             >
               {isOpen.value ? "Leave it" : "Change"}
             </button>
@@ -145,7 +147,7 @@ function Row({ setting, change }: RowProps) {
   );
 }
 
-function deedOf(setting: string, value: boolean) {
+function toggleButtonOf(setting: string, value: boolean) {
   const calls = `This changes ${setting.replaceAll("_", " ")} for all calls.`;
   if (setting !== "public") return { name: value ? "Switch off" : "Switch on", warning: calls };
   return value

@@ -1,9 +1,9 @@
 import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
-import type { Row } from "../../api/client.ts";
-import { to } from "../../frame/place.ts";
-import { oneLine, visible } from "../../model/format.ts";
-import { Rows } from "../../parts/rows.tsx";
+import type { SqlRow } from "../../api/client.ts";
+import { linkTo } from "../../frame/place.ts";
+import { escapeInvisible, oneLine } from "../../model/format.ts";
+import { VirtualRows } from "../../parts/rows.tsx";
 import { columnsOf, textOf } from "./to-csv.ts";
 
 const CHARACTER_PIXELS = 7.6;
@@ -11,7 +11,7 @@ const SAMPLE = 200;
 const CHARACTERS_MAX = 60;
 
 /** Shows the result rows of a SQL statement. Ids of runs become links. */
-export function ResultTable({ rows }: { readonly rows: readonly Row[] }) {
+export function ResultTable({ rows }: { readonly rows: readonly SqlRow[] }) {
   const chosen = useSignal(-1);
   const columns = useMemo(() => columnsOf(rows).map((name) => columnOf(name, rows)), [rows]);
   if (rows.length === 0) return <p class="sheet empty">No row matches.</p>;
@@ -19,7 +19,7 @@ export function ResultTable({ rows }: { readonly rows: readonly Row[] }) {
   const width = columns.reduce((sum, column) => sum + column.width, 0);
   const grid = { gridTemplateColumns: widths, display: "grid", width: `${width}px` };
   return (
-    <Rows
+    <VirtualRows
       label="Answer"
       class="answer"
       width={width}
@@ -33,7 +33,7 @@ export function ResultTable({ rows }: { readonly rows: readonly Row[] }) {
         <div class="cells" style={grid}>
           {columns.map(({ name, isNumber }) => (
             <span key={name} class={isNumber ? "number" : ""}>
-              {visible(name)}
+              {escapeInvisible(name)}
             </span>
           ))}
         </div>
@@ -51,7 +51,7 @@ export function ResultTable({ rows }: { readonly rows: readonly Row[] }) {
   );
 }
 
-function columnOf(name: string, rows: readonly Row[]) {
+function columnOf(name: string, rows: readonly SqlRow[]) {
   const sample = rows.slice(0, SAMPLE).map((row) => row[name]);
   const longest = sample.reduce<number>(
     (most, value) => Math.max(most, textOf(value).length),
@@ -63,9 +63,9 @@ function columnOf(name: string, rows: readonly Row[]) {
 
 function Cell({ value }: { readonly value: unknown }) {
   const text = textOf(value);
-  if (/^inv_1\w{20,}$/.test(text)) return <a href={to(["invocations", text])}>{text}</a>;
+  if (/^inv_1\w{20,}$/.test(text)) return <a href={linkTo(["invocations", text])}>{text}</a>;
   return (
-    <span title={text.length > CHARACTERS_MAX ? visible(text.slice(0, 2_000)) : undefined}>
+    <span title={text.length > CHARACTERS_MAX ? escapeInvisible(text.slice(0, 2_000)) : undefined}>
       {oneLine(text)}
     </span>
   );

@@ -1,5 +1,5 @@
 import { runSql } from "../../api/client.ts";
-import { to } from "../../frame/place.ts";
+import { linkTo } from "../../frame/place.ts";
 import type { Schema } from "../../model/complete-sql.ts";
 import { oneLine } from "../../model/format.ts";
 import { forgetAll, statements } from "./history.ts";
@@ -36,7 +36,7 @@ export function SidePanel({ schema, onPick }: SidePanelProps) {
           <ul class="history" aria-label="History">
             {statements.value.map((q) => (
               <li key={q}>
-                <a class="ink mono users" href={to(["sql"], { q })} title={q}>
+                <a class="ink mono users" href={linkTo(["sql"], { q })} title={q}>
                   {oneLine(q)}
                 </a>
               </li>

@@ -1,10 +1,10 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
-import { type Found, runSql } from "../../api/client.ts";
-import { useKeys } from "../../frame/keys.ts";
-import { place, show, to } from "../../frame/place.ts";
+import { runSql, type SqlResult } from "../../api/client.ts";
+import { useShortcuts } from "../../frame/keys.ts";
+import { currentView, linkTo, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { counted, formatDuration, visible } from "../../model/format.ts";
+import { counted, escapeInvisible, formatDuration } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
 import { PageHead } from "../../parts/page-head.tsx";
 import { saveFile } from "../../parts/save-file.ts";
@@ -12,7 +12,7 @@ import { SaveView } from "../../parts/save-view.tsx";
 import { remember } from "./history.ts";
 import { ResultTable } from "./result-table.tsx";
 import { readSchema, SidePanel } from "./side-panel.tsx";
-import { StatementField, write } from "./statement-field.tsx";
+import { insertText, StatementField } from "./statement-field.tsx";
 import { toCsv } from "./to-csv.ts";
 
 const EXAMPLES = [
@@ -33,17 +33,17 @@ type Answer =
   | { readonly kind: "none" }
   | { readonly kind: "asking" }
   | { readonly kind: "problem"; readonly problem: string }
-  | ({ readonly kind: "rows"; readonly tookMs: number } & Found);
+  | ({ readonly kind: "rows"; readonly tookMs: number } & SqlResult);
 
 /**
  * The SQL page: an editor, its results and the schema. The statement is part of the URL, so that it
  * can be shared.
  */
 export function SqlPage() {
-  const statement = place.value.query.get("q") ?? "";
+  const statement = currentView.value.query.get("q") ?? "";
   const field = useRef<HTMLTextAreaElement>(null);
   const answer = useSignal<Answer>({ kind: "none" });
-  const asked = useSignal(0);
+  const runCount = useSignal(0);
   useEffect(() => {
     if (field.current !== null) field.current.value = statement;
     if (statement === "") {
@@ -51,23 +51,23 @@ export function SqlPage() {
       return undefined;
     }
     remember(statement);
-    const asking = new AbortController();
+    const controller = new AbortController();
     const startMs = performance.now();
     answer.value = { kind: "asking" };
-    runSql(statement, asking.signal).then(
+    runSql(statement, controller.signal).then(
       (found) => {
         answer.value = { kind: "rows", ...found, tookMs: performance.now() - startMs };
       },
       (error: Error) => {
-        if (!asking.signal.aborted) answer.value = { kind: "problem", problem: error.message };
+        if (!controller.signal.aborted) answer.value = { kind: "problem", problem: error.message };
       },
     );
-    return () => asking.abort();
-  }, [statement, asked.value]);
-  useKeys([{ key: "s", does: "write a statement", run: () => field.current?.focus() }]);
+    return () => controller.abort();
+  }, [statement, runCount.value]);
+  useShortcuts([{ key: "s", does: "write a statement", run: () => field.current?.focus() }]);
   const run = (text: string): void => {
-    if (text.trim() === statement) asked.value += 1;
-    else show({ q: text.trim() }, false);
+    if (text.trim() === statement) runCount.value += 1;
+    else setQuery({ q: text.trim() }, false);
   };
   const schema = useResource("schema", readSchema).state.value.value ?? new Map();
   const { value } = answer;
@@ -88,13 +88,13 @@ export function SqlPage() {
           </div>
           {value.kind === "problem" && (
             <p class="excerpt users" data-state="failed" role="alert">
-              {visible(value.problem)}
+              {escapeInvisible(value.problem)}
             </p>
           )}
           {value.kind === "rows" && <ResultTable rows={value.rows} />}
           {value.kind === "none" && <Examples />}
         </div>
-        <SidePanel schema={schema} onPick={(name) => write(field.current, name)} />
+        <SidePanel schema={schema} onPick={(name) => insertText(field.current, name)} />
       </div>
     </>
   );
@@ -121,7 +121,7 @@ function Examples() {
     <ul class="starters">
       {EXAMPLES.map(([title, q]) => (
         <li key={title}>
-          <a class="sheet detail ink" href={to(["sql"], { q })}>
+          <a class="sheet detail ink" href={linkTo(["sql"], { q })}>
             <b>{title}</b>
             <code class="soft">{q}</code>
           </a>
@@ -131,7 +131,7 @@ function Examples() {
   );
 }
 
-function Downloads({ rows }: Found) {
+function Downloads({ rows }: SqlResult) {
   return (
     <>
       <button type="button" onClick={() => saveFile("rows.csv", toCsv(rows))}>

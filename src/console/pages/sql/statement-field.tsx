@@ -10,7 +10,7 @@ interface StatementFieldProps {
 }
 
 /** Replaces the selection with `text`, in a way that Ctrl+Z can undo. */
-export function write(field: HTMLTextAreaElement | null, text: string): void {
+export function insertText(field: HTMLTextAreaElement | null, text: string): void {
   field?.focus();
   document.execCommand("insertText", false, text);
 }
@@ -26,14 +26,14 @@ export function StatementField({ field, schema, run }: StatementFieldProps) {
   const close = (): void => {
     offer.value = undefined;
   };
-  const complete = ({ value, selectionEnd }: HTMLTextAreaElement, isAsked = false): void => {
-    offer.value = completeSql(value, selectionEnd, schema, isAsked);
+  const complete = ({ value, selectionEnd }: HTMLTextAreaElement, isExplicit = false): void => {
+    offer.value = completeSql(value, selectionEnd, schema, isExplicit);
     chosen.value = -1;
   };
   const replace = (from: number, to: number, text: string | undefined): void => {
     if (text === undefined) return;
     field.current?.setSelectionRange(from, to);
-    write(field.current, text);
+    insertText(field.current, text);
     close();
   };
   const { names = [], from = 0, to = 0 } = offer.value ?? {};
@@ -78,7 +78,7 @@ export function StatementField({ field, schema, run }: StatementFieldProps) {
         }}
       />
       {offer.value !== undefined && field.current !== null && (
-        <div class="sheet names" role="listbox" style={placeBelow(field.current, from)}>
+        <div class="sheet names" role="listbox" style={positionBelow(field.current, from)}>
           {names.map(({ name, kind }, index) => (
             <div
               key={name}
@@ -104,7 +104,7 @@ export function StatementField({ field, schema, run }: StatementFieldProps) {
  * Returns the CSS position below a character. It can be computed from the text, because the font is
  * monospaced and lines do not wrap.
  */
-function placeBelow({ value, scrollLeft, scrollTop }: HTMLTextAreaElement, at: number) {
+function positionBelow({ value, scrollLeft, scrollTop }: HTMLTextAreaElement, at: number) {
   const lines = value.slice(0, at).split("\n");
   return {
     left: `clamp(0px, ${lines.at(-1)?.length}ch - ${scrollLeft}px, 100% - 340px)`,

@@ -1,13 +1,19 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { StreamDetails } from "#core/api-types/streams";
 import { deleteStream, followStream, getStream } from "../../api/streams.ts";
-import { useKeys } from "../../frame/keys.ts";
-import { place, show, to } from "../../frame/place.ts";
+import { useShortcuts } from "../../frame/keys.ts";
+import { currentView, linkTo, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { bothEnds, counted, formatBytes, shortId, visible } from "../../model/format.ts";
+import {
+  counted,
+  escapeInvisible,
+  formatBytes,
+  shortId,
+  truncateMiddle,
+} from "../../model/format.ts";
 import type { StreamText } from "../../model/stream-text.ts";
-import { Deed } from "../../parts/deed.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { ActionButton } from "../../parts/deed.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { Ago } from "../../parts/time.tsx";
 
 const EVERY_MS = 2_000;
@@ -24,7 +30,7 @@ interface StreamPanelProps {
 }
 
 export function StreamPanel({ stream, close, onDeleted }: StreamPanelProps) {
-  useKeys([{ key: "Escape", does: "hide the stream", run: close }]);
+  useShortcuts([{ key: "Escape", does: "hide the stream", run: close }]);
   const { value, problem } = useResource(
     stream,
     (signal) => getStream(stream, signal),
@@ -33,21 +39,21 @@ export function StreamPanel({ stream, close, onDeleted }: StreamPanelProps) {
   return (
     <aside class="sheet detail preview" aria-label="Selected stream" aria-busy={!value && !problem}>
       <header>
-        <h2 class="users" title={visible(stream)}>
-          {visible(bothEnds(stream, TITLE_CHARACTERS))}
+        <h2 class="users" title={escapeInvisible(stream)}>
+          {escapeInvisible(truncateMiddle(stream, TITLE_CHARACTERS))}
         </h2>
         <button type="button" onClick={close}>
           Hide <kbd>Esc</kbd>
         </button>
       </header>
-      <Problem problem={problem} />
+      <LoadStatus problem={problem} />
       {value !== undefined && (
         <>
-          <Facts {...value} />
+          <Details {...value} />
           {/* The key resets the messages when the stream is recreated. */}
           <Messages key={value.created_at} stream={stream} known={problem} />
           <div class="buttons">
-            <Deed
+            <ActionButton
               name="Delete"
               warning="Its messages are lost, and its readers get errors."
               isGrave
@@ -60,14 +66,14 @@ export function StreamPanel({ stream, close, onDeleted }: StreamPanelProps) {
   );
 }
 
-function Facts(stream: StreamDetails) {
+function Details(stream: StreamDetails) {
   const runs = (title: string, ids: readonly (string | null | undefined)[]) =>
     ids[0] && (
       <>
         <dt>{title}</dt>
         <dd>
           {ids.map((id) => (
-            <a key={id} href={to(["invocations", id ?? ""])}>
+            <a key={id} href={linkTo(["invocations", id ?? ""])}>
               {shortId(id ?? "")}{" "}
             </a>
           ))}
@@ -98,7 +104,7 @@ function Messages({ stream, known }: { stream: string; known: string | undefined
     (signal, text) => followStream(stream, signal, text),
     ({ page }) => (page.is_at_end ? undefined : page.is_up_to_date ? PAUSE_MS : 0),
   ).state.value;
-  const { query } = place.value;
+  const { query } = currentView.value;
   const box = useRef<HTMLPreElement>(null);
   const before = box.current;
   const isAtEnd =
@@ -106,20 +112,20 @@ function Messages({ stream, known }: { stream: string; known: string | undefined
   useLayoutEffect(() => {
     if (isAtEnd) box.current?.scrollTo(0, box.current.scrollHeight);
   });
-  if (value === undefined) return <Problem problem={problem} waitsFor="messages" />;
+  if (value === undefined) return <LoadStatus problem={problem} waitsFor="messages" />;
   const choice = (name: string, label: string) => (
     <label>
       <input
         type="checkbox"
         checked={query.has(name)}
-        onChange={() => show({ [name]: query.has(name) ? undefined : "yes" })}
+        onChange={() => setQuery({ [name]: query.has(name) ? undefined : "yes" })}
       />{" "}
       {label}
     </label>
   );
   return (
     <>
-      <Problem problem={known ? undefined : problem} />
+      <LoadStatus problem={known ? undefined : problem} />
       <p class="choices">
         {choice("discarded", "Show discarded text")}
         {choice("raw", "Show raw messages")}

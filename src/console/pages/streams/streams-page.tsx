@@ -1,20 +1,20 @@
 import { useSignal } from "@preact/signals";
 import type { ListedStream } from "#core/api-types/streams";
 import { listStreams } from "../../api/streams.ts";
-import { go, place, show, to } from "../../frame/place.ts";
+import { currentView, linkTo, navigate, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
-import { bothEnds, counted, formatBytes, visible } from "../../model/format.ts";
-import { Mark } from "../../parts/mark.tsx";
+import { counted, escapeInvisible, formatBytes, truncateMiddle } from "../../model/format.ts";
+import { StateIcon } from "../../parts/mark.tsx";
 import { PageHead } from "../../parts/page-head.tsx";
-import { Rows } from "../../parts/rows.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { VirtualRows } from "../../parts/rows.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { StreamPanel } from "./stream-panel.tsx";
 
 const ROW = 34;
 /** The poll interval for each hundred streams in the list. */
 const EVERY_MS = 5_000;
 const SLOW_MS = 60_000;
-const NAME_ROOM = 44;
+const NAME_CHARACTERS = 44;
 const MARKS = { open: "waiting", writing: "running", closed: "succeeded" } as const;
 
 /**
@@ -22,7 +22,7 @@ const MARKS = { open: "waiting", writing: "running", closed: "succeeded" } as co
  * written.
  */
 export function StreamsPage() {
-  const { path, query } = place.value;
+  const { path, query } = currentView.value;
   const [, stream] = path;
   const prefix = query.get("prefix") ?? "";
   const hundreds = useSignal(1);
@@ -36,7 +36,7 @@ export function StreamsPage() {
   const { value, problem } = state.value;
   const streams = value?.streams ?? [];
   const open = (name?: string) => {
-    go(to(name ? ["streams", name] : ["streams"], { prefix }), { replace: true });
+    navigate(linkTo(name ? ["streams", name] : ["streams"], { prefix }), { replace: true });
   };
   const readOn = (): void => {
     hundreds.value++;
@@ -62,13 +62,13 @@ export function StreamsPage() {
           aria-label="Name begins with"
           placeholder="Name begins with …, or @scope/…"
           defaultValue={prefix}
-          onChange={(event) => show({ prefix: event.currentTarget.value }, false)}
+          onChange={(event) => setQuery({ prefix: event.currentTarget.value }, false)}
         />
       </div>
-      <Problem problem={problem} {...(value === undefined ? { waitsFor: "streams" } : {})} />
+      <LoadStatus problem={problem} {...(value === undefined ? { waitsFor: "streams" } : {})} />
       <div class="split fills object-list streams">
         {streams.length > 0 && (
-          <Rows
+          <VirtualRows
             label="Streams"
             class="keyed"
             rows={streams}
@@ -105,11 +105,11 @@ export function StreamsPage() {
 function StreamRow({ stream, state, messages, bytes }: ListedStream) {
   return (
     <>
-      <span class="users" title={visible(stream)}>
-        <b>{visible(bothEnds(stream, NAME_ROOM))}</b>
+      <span class="users" title={escapeInvisible(stream)}>
+        <b>{escapeInvisible(truncateMiddle(stream, NAME_CHARACTERS))}</b>
       </span>
       <span>
-        <Mark state={MARKS[state]} label="" /> {state}
+        <StateIcon state={MARKS[state]} label="" /> {state}
         <span class="soft">, {counted(messages, "message")}</span>
       </span>
       <span class="number soft">{formatBytes(bytes)}</span>

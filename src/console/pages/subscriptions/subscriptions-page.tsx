@@ -3,10 +3,10 @@ import { listSubscriptions, switchSubscription } from "../../api/subscriptions.t
 import { useResource } from "../../frame/resource.ts";
 import { counted, oneLine } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
-import { Deed } from "../../parts/deed.tsx";
-import { Mark } from "../../parts/mark.tsx";
-import { PageHead, Teach } from "../../parts/page-head.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { ActionButton } from "../../parts/deed.tsx";
+import { StateIcon } from "../../parts/mark.tsx";
+import { EmptyState, PageHead } from "../../parts/page-head.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { Ago } from "../../parts/time.tsx";
 
 const EVERY_MS = 2_000;
@@ -15,7 +15,7 @@ const MESSAGE_LENGTH_MAX = 400;
  * Only a few problems are shown, because an unreachable broker causes the same problem on every
  * stream.
  */
-const TROUBLES_SHOWN = 3;
+const PROBLEMS_SHOWN = 3;
 const MARKS = {
   starting: "waiting",
   running: "running",
@@ -31,15 +31,15 @@ const MARKS = {
 export function SubscriptionsPage() {
   const { state, refresh } = useResource("subscriptions", listSubscriptions, () => EVERY_MS);
   const { value, problem } = state.value;
-  if (value === undefined) return <Problem problem={problem} waitsFor="subscriptions" isPage />;
+  if (value === undefined) return <LoadStatus problem={problem} waitsFor="subscriptions" isPage />;
   return (
     <>
       <PageHead {...describe(value)} lead="Each record of a source becomes exactly one call." />
-      <Problem problem={problem} />
+      <LoadStatus problem={problem} />
       {value.length === 0 && (
-        <Teach command="stet subscriptions create kafka://main/orders service://Orders/receive">
+        <EmptyState command="stet subscriptions create kafka://main/orders service://Orders/receive">
           A subscription reads a Kafka topic, or an outbox table in PostgreSQL:
-        </Teach>
+        </EmptyState>
       )}
       <div class="cards">
         {value.map((each) => (
@@ -71,14 +71,23 @@ interface SubscriptionProps {
 }
 
 function Subscription({ status, refresh }: SubscriptionProps) {
-  const { id, source, sink, state, pause_reason: reason, lag, refused, troubles } = status;
+  const {
+    id,
+    source,
+    sink,
+    state,
+    pause_reason: reason,
+    lag,
+    refused,
+    troubles: problems,
+  } = status;
   const lagText = lag === null ? "an unknown lag" : `a lag of ${counted(lag, "record")}`;
   const verb = state === "paused" ? "resume" : "pause";
   const mark = isStuck(status) ? "failing" : MARKS[state];
   return (
     <section class="sheet detail" data-state={mark} aria-label={id}>
       <h2 class="users">
-        <Mark state={mark} label={state} /> {oneLine(source)}
+        <StateIcon state={mark} label={state} /> {oneLine(source)}
       </h2>
       <p>
         Is {state}, with {lagText}.
@@ -90,7 +99,7 @@ function Subscription({ status, refresh }: SubscriptionProps) {
         <dd class="mono">{id}</dd>
       </dl>
       {reason !== null && <p class="notice bad users">{oneLine(reason, MESSAGE_LENGTH_MAX)}</p>}
-      {troubles.slice(0, TROUBLES_SHOWN).map(({ stream, node, message, since }, index) => (
+      {problems.slice(0, PROBLEMS_SHOWN).map(({ stream, node, message, since }, index) => (
         <p key={index} class="notice bad users">
           {oneLine(message, MESSAGE_LENGTH_MAX)} ({stream !== "" && `stream ${oneLine(stream)}, `}
           node {node}, began <Ago at={since} />)
@@ -103,7 +112,7 @@ function Subscription({ status, refresh }: SubscriptionProps) {
       )}
       {status.streams.length > 1 && <Streams {...status} />}
       <div class="buttons">
-        <Deed
+        <ActionButton
           name={verb === "pause" ? "Pause" : "Resume"}
           run={() => switchSubscription(id, verb).then(refresh)}
         />

@@ -1,13 +1,13 @@
 import { useEffect } from "preact/hooks";
 import type { SavedView } from "#core/api-types/saved-views";
 import { deleteView, listViews } from "../../api/views.ts";
-import { go, place, to } from "../../frame/place.ts";
+import { currentView, linkTo, navigate } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
 import { counted, oneLine } from "../../model/format.ts";
-import { Deed } from "../../parts/deed.tsx";
-import { PageHead, Teach } from "../../parts/page-head.tsx";
+import { ActionButton } from "../../parts/deed.tsx";
+import { EmptyState, PageHead } from "../../parts/page-head.tsx";
 import { CopyLink } from "../../parts/save-view.tsx";
-import { Problem } from "../../parts/sentence.tsx";
+import { LoadStatus } from "../../parts/sentence.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Ago } from "../../parts/time.tsx";
 
@@ -17,13 +17,13 @@ const EVERY_MS = 5_000;
 export function ViewsPage() {
   const { state, refresh } = useResource("views", listViews, () => EVERY_MS);
   const { value: views, problem } = state.value;
-  const [, name] = place.value.path;
+  const [, name] = currentView.value.path;
   const link = views?.find((view) => view.name === name)?.link;
   useEffect(() => {
-    if (link !== undefined) go(to([]) + link, { replace: true });
+    if (link !== undefined) navigate(linkTo([]) + link, { replace: true });
   }, [link]);
   if (views === undefined || link !== undefined) {
-    return <Problem problem={problem} waitsFor="views" isPage />;
+    return <LoadStatus problem={problem} waitsFor="views" isPage />;
   }
   const count = views.length === 0 ? "No saved view yet" : counted(views.length, "saved view");
   return (
@@ -34,12 +34,12 @@ export function ViewsPage() {
         tone={name === undefined ? "plain" : "failing"}
         lead="Everyone sees the same views, and finds them by name in the search field."
       />
-      <Problem problem={problem} />
+      <LoadStatus problem={problem} />
       {views.length === 0 ? (
-        <Teach command={'stet views save "failing refunds" failing handler:refund'}>
-          Filter the <a href={to(["invocations"])}>runs</a> or write a{" "}
-          <a href={to(["sql"])}>query</a>, and choose <b>Save this view</b>. Or in a terminal:
-        </Teach>
+        <EmptyState command={'stet views save "failing refunds" failing handler:refund'}>
+          Filter the <a href={linkTo(["invocations"])}>runs</a> or write a{" "}
+          <a href={linkTo(["sql"])}>query</a>, and choose <b>Save this view</b>. Or in a terminal:
+        </EmptyState>
       ) : (
         <Table label="Views" rows={views} keyOf={(view) => view.name} columns={columns(refresh)} />
       )}
@@ -53,7 +53,7 @@ function columns(refresh: () => void): readonly Column<SavedView>[] {
       "View",
       ({ name, link, description }) => (
         <>
-          <a class="users" href={to([]) + link}>
+          <a class="users" href={linkTo([]) + link}>
             <b>{oneLine(name)}</b>
           </a>{" "}
           <span class="soft users">{oneLine(description)}</span>
@@ -76,7 +76,11 @@ function columns(refresh: () => void): readonly Column<SavedView>[] {
       ({ name }) => (
         <span class="buttons">
           <CopyLink name={name} />
-          <Deed name="Delete" warning="For everyone." run={() => deleteView(name).then(refresh)} />
+          <ActionButton
+            name="Delete"
+            warning="For everyone."
+            run={() => deleteView(name).then(refresh)}
+          />
         </span>
       ),
       "number",
