@@ -290,8 +290,8 @@ async function load(
   try {
     const hasPresets = companion === undefined && formerPresetPrecedencesOf(process.env).length > 0;
     if (!hasPresets) return loadConfiguration(sources);
-    const { loadWithFormerPlace } = await import("#node/former-place");
-    return loadWithFormerPlace(sources);
+    const { loadWithFormerLocation } = await import("#node/former-place");
+    return loadWithFormerLocation(sources);
   } catch (error) {
     if (!(error instanceof ConfigurationError || error instanceof ClusterError)) throw error;
     const problems = error instanceof ClusterError ? [error.message] : error.problems;

@@ -17,7 +17,7 @@ export interface PlacementNode {
 }
 
 /** Counts replicas per node, machine or zone, so that placement can balance them. */
-export class LoadCounts<Place extends number | string> {
+export class LoadCounts<Key extends number | string> {
   readonly #counts = new Map<Key, number>();
 
   of(key: Key): number {

@@ -161,13 +161,13 @@ export async function tryMasterKey(
     ({ name }) => name === KEY_DOCUMENT,
   );
   if (keys === undefined) return undefined;
-  const { decodeKeyBook, openMasterKeys } = await import("#security/encryption/index");
+  const { decodeKeyDocument, openMasterKeys } = await import("#security/encryption/index");
   const { encryption } = (await readConfiguration(run)).configuration;
   const { masterKey } = decodeJson<{ readonly masterKey: string }>(keys.contents);
   try {
     const masters = openMasterKeys(encryption);
     if (masters.length === 0) return masterKey;
-    await decodeKeyBook(keys.contents, masters);
+    await decodeKeyDocument(keys.contents, masters);
     return undefined;
   } catch (error) {
     const text = `The backups in ${store.location} cannot be opened. ${(error as Error).message}`;

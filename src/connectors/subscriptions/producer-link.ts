@@ -79,7 +79,7 @@ export class ProducerLink implements ProgressQueries {
   }
 
   #askAll(stream: string, position?: SourceStreamPosition) {
-    const batch = { stream, calls: [], floor: position?.offset, landmark: position?.landmark };
+    const batch = { stream, calls: [], floor: position?.offset, landmark: position?.fingerprint };
     return Promise.all(this.#partitions.ids().map((id) => this.send(id, batch)));
   }
 }

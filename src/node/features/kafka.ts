@@ -46,7 +46,7 @@ export async function openKafka(parts: NodeParts) {
     await knows(name);
     const target = clusters.require(name);
     loaded ??= import("#connectors/kafka/client/sender").then(
-      async ({ Sender: ProducerPool }) => new ProducerPool(await outbound()),
+      async ({ ProducerPool }) => new ProducerPool(await outbound()),
     );
     await (await loaded).send(target, topic, messages);
   };

@@ -35,7 +35,7 @@ export interface BoundedResponse {
 
 /** The status has arrived, but not the whole body. */
 export class IncompleteResponseError extends Error {
-  override readonly name = "IncompleteAnswer";
+  override readonly name = "IncompleteResponseError";
   /** The response, with the part of the body that arrived. */
   readonly answer: BoundedResponse;
   readonly isTooLarge: boolean;

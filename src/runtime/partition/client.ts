@@ -196,7 +196,7 @@ export interface InvocationRow {
   readonly partitionId: number;
   /** Log index of the record that accepted the invocation, or 0 if it was not recorded. */
   readonly incarnation: number;
-  readonly status: import("#core/journal/index").OriginalStatus;
+  readonly status: import("#core/journal/index").RestateStatus;
   readonly state: import("#core/filter-words/index").State;
   readonly target: import("#core/model/index").InvocationTarget;
   readonly limitKey: string | undefined;

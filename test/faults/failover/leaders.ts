@@ -149,7 +149,7 @@ async function ask<T>(
   timeoutMs = ANSWER_TIMEOUT_MS,
 ): Promise<T> {
   const client = new ClusterClient(() => ({
-    places: cluster.nodes
+    endpoints: cluster.nodes
       .filter(({ process }) => process.isRunning)
       .map(({ addresses }) => `http://${addresses.node}`),
     connectTimeoutMs: CALL_TIMEOUT_MS,

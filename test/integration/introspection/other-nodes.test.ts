@@ -60,7 +60,7 @@ test("a row that arrives during the build is there once, though a leader was awa
   life = await IndexedCluster.start();
   const { feed } = life.cluster.node(3).host;
   const tellAll = feed.sendAllRows.bind(feed);
-  vi.spyOn(feed, "tellAll").mockImplementationOnce(async (partitionId) => {
+  vi.spyOn(feed, "sendAllRows").mockImplementationOnce(async (partitionId) => {
     await life.send(ID, "hold");
     // This makes the leader write the row.
     await life.cluster.node(1).host.feed.catchUp(false);

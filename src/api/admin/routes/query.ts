@@ -18,8 +18,8 @@ export const query = route({
   errors: [400, 422, 500, 503],
   bodySize: "text",
   records: async ({ body }) => {
-    const { whatIsRead } = await import("#api/introspection/what-is-read");
-    return { ...(await whatIsRead(body.query)) };
+    const { summarizeForAudit } = await import("#api/introspection/what-is-read");
+    return { ...(await summarizeForAudit(body.query)) };
   },
 
   async handle({ body, accept, signal }, { introspection }) {

@@ -165,7 +165,7 @@ function deliverPermit(turn: Turn, id: InvocationId, status: InvocationStatus, p
 }
 
 /** Writes the permits that a call has leased into its journal, just before its attempt begins. */
-export function withLeasedPermits<Facts extends StartedFields>(
+export function withLeasedPermits<Started extends StartedFields>(
   turn: Turn,
   id: InvocationId,
   started: Started,
