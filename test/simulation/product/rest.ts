@@ -125,8 +125,11 @@ function namedIn(wait: WaitingFor): readonly string[] {
 function noteEnd(run: Run, call: Call, view: InvocationView | undefined): void {
   const { code: status = 404, message: text = "" } = view?.failure ?? {};
   const isSuccess = view?.state === "succeeded";
-  const own = JSON.stringify({ name: call.job.name });
-  noteOutcome(run, call, isSuccess ? { status: 200, text: own } : { status, text });
+  // A call of a debounce or singleton may have the result of another call's run.
+  const runId = call.job.group === "batch" ? undefined : view?.answered_by;
+  const runner = runId && [...run.calls.values()].find(({ id }) => id === runId);
+  const result = JSON.stringify({ name: (runner || call).job.name });
+  noteOutcome(run, call, isSuccess ? { status: 200, text: result } : { status, text });
 }
 
 /** Decides which calls may wait, from one round of views. */
