@@ -7,7 +7,7 @@ import type { RunNodeOptions } from "#cli/backup/restored-node";
 import type { ConnectRequest } from "#cli/connect-command";
 import type { DevRequest, TemporaryNodeOptions } from "#cli/dev-command";
 import type { NewRequest } from "#cli/new-command";
-import { printFailure } from "#cli/operator/speaker";
+import { printFailure } from "#cli/operator/command-io";
 import { processTerminal } from "#cli/operator/terminal";
 import type { ProgramOptions, ServerRequest } from "#cli/program";
 import { createProgram, runProgram } from "#cli/program";

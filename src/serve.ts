@@ -9,7 +9,7 @@ import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import type { ServerRequest } from "#cli/program";
-import type { LocatedConfiguration } from "#node/former-place";
+import type { LocatedConfiguration } from "#node/former-location";
 import type { RunningNode } from "#node/index";
 import { protectionOptionsOf, refuseOpenPorts } from "#node/ports/open-ports";
 import { countAutoThreads, readMachineSize } from "#node/supervisor/auto-threads";
@@ -290,7 +290,7 @@ async function load(
   try {
     const hasPresets = companion === undefined && formerPresetPrecedencesOf(process.env).length > 0;
     if (!hasPresets) return loadConfiguration(sources);
-    const { loadWithFormerLocation } = await import("#node/former-place");
+    const { loadWithFormerLocation } = await import("#node/former-location");
     return loadWithFormerLocation(sources);
   } catch (error) {
     if (!(error instanceof ConfigurationError || error instanceof ClusterError)) throw error;

@@ -16,11 +16,11 @@ import type {
 import type { LogPosition } from "../log-store/log-batch.ts";
 import { createLogDisk, type LogDisk } from "../log-store/log-disk.ts";
 import { LogStore } from "../log-store/log-store.ts";
+import { CapacityWaiters } from "./capacity-waiters.ts";
 import { makeLoneMember } from "./lone-member.ts";
 import type { RaftMetrics } from "./raft-metrics.ts";
 import { Replica } from "./replica.ts";
 import type { ReplicaHost, ReplicaLimits } from "./replica-host.ts";
-import { CapacityWaiters } from "./room-waiters.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import { SnapshotStaging } from "./snapshot-staging.ts";
 

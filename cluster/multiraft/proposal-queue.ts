@@ -1,7 +1,7 @@
 import type { Entry, RawNode } from "#raft";
+import type { CapacityWaiter } from "./capacity-waiters.ts";
 import type { ProposeResult } from "./partition-log.ts";
 import type { ReplicaHost } from "./replica-host.ts";
-import type { CapacityWaiter } from "./room-waiters.ts";
 
 /**
  * The most payload bytes that one group adds to a batch at a time, so that other groups are not

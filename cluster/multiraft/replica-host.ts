@@ -3,9 +3,9 @@ import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import type { Message } from "#raft";
 import type { LogStore } from "../log-store/log-store.ts";
+import type { CapacityWaiters } from "./capacity-waiters.ts";
 import type { RaftMetrics } from "./raft-metrics.ts";
 import type { Replica } from "./replica.ts";
-import type { CapacityWaiters } from "./room-waiters.ts";
 import type { SnapshotStaging } from "./snapshot-staging.ts";
 
 /** The services that a replica needs from its node. */

@@ -1,5 +1,5 @@
 import type { Replica } from "../multiraft/replica.ts";
-import { METADATA_GROUP } from "../placement/replica-places.ts";
+import { METADATA_GROUP } from "../placement/replica-locations.ts";
 
 /** The part of a replica that identifies its group's members. */
 export type GroupMember = Pick<Replica, "group" | "replicaId" | "appliedIndex" | "nodeOf"> & {

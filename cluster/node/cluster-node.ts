@@ -25,7 +25,7 @@ import { findNode, type NodeRecord, type NodesDocument } from "../membership/nod
 import type { Metadata } from "../metadata/metadata.ts";
 import type { PartitionLog } from "../multiraft/partition-log.ts";
 import type { ReplicaStatus } from "../multiraft/replica-status.ts";
-import { enableNewestFormat, isOnlyNode } from "../operators/format-release.ts";
+import { enableNewestFormat, isOnlyNode } from "../operators/format-upgrade.ts";
 import { OperatorServices } from "../operators/operator-services.ts";
 import {
   RECOVER_ALONE_SERVICE,

@@ -3,9 +3,9 @@ import { mayVoteOnMetadata, type NodeRecord } from "../membership/nodes-document
 import { planMetadataMembers } from "../metadata/plan-voters.ts";
 import type { ReplicaStatus } from "../multiraft/replica-status.ts";
 import type { ClusterDocuments } from "../placement/cluster-documents.ts";
-import type { GroupTarget } from "../placement/group-keeper.ts";
 import { findPlacement } from "../placement/placement-table.ts";
-import { METADATA_GROUP } from "../placement/replica-places.ts";
+import type { GroupTarget } from "../placement/raft-group-controller.ts";
+import { METADATA_GROUP } from "../placement/replica-locations.ts";
 
 export interface NodeLiveness {
   isAlive(nodeId: number): boolean;

@@ -10,7 +10,7 @@ import {
   type ReplicaReport,
   reportReplica,
 } from "../placement/node-report.ts";
-import { groupOf } from "../placement/replica-keeper.ts";
+import { groupOf } from "../placement/replica-manager.ts";
 
 /** Reports of all replicas of a node, the metadata group's first. */
 export function reportReplicas(multiRaft: MultiRaft): readonly ReplicaReport[] {

@@ -29,7 +29,7 @@ import {
 } from "../placement/partition-table-codec.ts";
 import { allReplicas, type PlacementTable, routingTableOf } from "../placement/placement-table.ts";
 import { refusalOfReplication } from "../placement/replication.ts";
-import { enableNewestFormat } from "./format-release.ts";
+import { enableNewestFormat } from "./format-upgrade.ts";
 import { OperatorPartitions } from "./operator-partitions.ts";
 import { OperatorRecovery } from "./operator-recovery.ts";
 import type { ChangedNodeReply, DocumentReply, OperatorReplies, StatusReply } from "./replies.ts";

@@ -3,7 +3,7 @@ import { decodeNodes, NODES_DOCUMENT, type NodesDocument } from "../membership/n
 import type { Metadata, MetadataDocument } from "../metadata/metadata.ts";
 import { decodePartitionTable, PARTITION_TABLE_DOCUMENT } from "./partition-table-codec.ts";
 import { type PlacementTable, routingTableOf } from "./placement-table.ts";
-import { ReplicaLocations } from "./replica-places.ts";
+import { ReplicaLocations } from "./replica-locations.ts";
 
 /** Receives changes of the nodes document and the partition table. */
 export interface DocumentListener {

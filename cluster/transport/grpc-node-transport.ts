@@ -4,8 +4,8 @@ import { assert } from "#base/assert";
 import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
 import { msToNextSecond } from "#base/next-second";
-import { ThrottledLog } from "#base/occasional-log";
 import type { ServiceName } from "#base/service-table";
+import { ThrottledLog } from "#base/throttled-log";
 import type { Message } from "#raft";
 import { AddressLinks } from "./address-link.ts";
 import { chooseContacts, machineOf } from "./contacts.ts";
@@ -19,12 +19,12 @@ import type { PeerAddress, PeerChange, PeerStatus } from "./node-peers.ts";
 import type { NodeTransport, NodeTransportOptions } from "./node-transport.ts";
 import { Peer } from "./peer.ts";
 import { unreachableError } from "./peer-dialer.ts";
-import type { PeerFailureReport } from "./peer-news.ts";
+import type { PeerFailureReport } from "./peer-gossip.ts";
 import { PendingCalls } from "./pending-calls.ts";
 import type { RaftMessageHandler } from "./raft-transport.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import type { SnapshotHandler, SnapshotTarget } from "./snapshot-transport.ts";
-import type { ToolCallAuditor } from "./tool-witness.ts";
+import type { ToolCallAuditor } from "./tool-call-auditor.ts";
 
 /** A tick that is late by more than this means that this node itself was paused. */
 const LATE_MS = 100;

@@ -37,4 +37,4 @@ export type {
   SnapshotTarget,
   SnapshotTransport,
 } from "./snapshot-transport.ts";
-export type { ToolCall, ToolCallAuditor } from "./tool-witness.ts";
+export type { ToolCall, ToolCallAuditor } from "./tool-call-auditor.ts";

@@ -1,11 +1,11 @@
 import type { ClusterError } from "#base/cluster-error";
-import type { ThrottledLog } from "#base/occasional-log";
+import type { ThrottledLog } from "#base/throttled-log";
 import type { Message } from "#raft";
 import type { Grpc } from "./grpc.ts";
 import type { NodeIdentity } from "./hello.ts";
 import type { PeerChange } from "./node-peers.ts";
 import type { NodeTransportOptions, NodeTransportSettings } from "./node-transport.ts";
-import type { PeerFailureReport } from "./peer-news.ts";
+import type { PeerFailureReport } from "./peer-gossip.ts";
 
 /** The dependencies and callbacks that all connections of a node share. */
 export interface LinkEnvironment

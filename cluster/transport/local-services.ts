@@ -4,8 +4,8 @@ import { type NodeService, SERVICES, type ServiceName } from "#base/service-tabl
 import { type Caller, refusalOfCaller } from "./callers.ts";
 import type { LinkSecurity } from "./link-security.ts";
 import type { IncomingCall, NodeCallHandler } from "./node-calls.ts";
+import type { ToolCallAuditor } from "./tool-call-auditor.ts";
 import { readToolRequest } from "./tool-request.ts";
-import type { ToolCallAuditor } from "./tool-witness.ts";
 
 interface Registered {
   readonly service: NodeService;

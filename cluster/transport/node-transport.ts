@@ -10,7 +10,7 @@ import type { AddressCalls, NodeCalls } from "./node-calls.ts";
 import type { NodePeers } from "./node-peers.ts";
 import type { RaftTransport } from "./raft-transport.ts";
 import type { SnapshotTransport } from "./snapshot-transport.ts";
-import type { ToolCallAuditor } from "./tool-witness.ts";
+import type { ToolCallAuditor } from "./tool-call-auditor.ts";
 
 /** Timeouts and limits of the connections between nodes. */
 export interface NodeTransportSettings {

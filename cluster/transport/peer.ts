@@ -5,12 +5,12 @@ import { FailureDetector } from "./failure-detector.ts";
 import { FrameQueue } from "./frame-queue.ts";
 import { isRefusedConnection, type NodeStream } from "./grpc.ts";
 import type { Hello } from "./hello.ts";
+import { IdlePingNegotiation } from "./idle-ping-negotiation.ts";
 import type { LinkEnvironment } from "./link-environment.ts";
 import type { NodeCallOptions } from "./node-calls.ts";
 import type { PeerAddress, PeerChangeCause, PeerState, PeerStatus } from "./node-peers.ts";
 import { PeerDialer, type PeerStreams, unreachableError } from "./peer-dialer.ts";
-import { GossipThrottle, type PeerFailureReport } from "./peer-news.ts";
-import { IdlePingNegotiation } from "./peer-rest.ts";
+import { GossipThrottle, type PeerFailureReport } from "./peer-gossip.ts";
 import { PING_NEEDS, type Ping, readRaftBatch, writePing, writeRaftMessage } from "./raft-codec.ts";
 
 /**

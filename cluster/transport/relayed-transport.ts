@@ -17,7 +17,7 @@ import { RELAY_SERVICE, RELAYED_SERVICE, relayedCallCodec } from "./relay-codec.
 import { type RelayRoute, RelayRoutes } from "./relay-routes.ts";
 import { RelayedSnapshots, sendRelayedSnapshot } from "./relayed-snapshots.ts";
 import type { SnapshotHandler, SnapshotTarget } from "./snapshot-transport.ts";
-import type { ToolCallAuditor } from "./tool-witness.ts";
+import type { ToolCallAuditor } from "./tool-call-auditor.ts";
 
 /** These services are reachable only through relayed calls. */
 const PING_SERVICE = "relayed.ping";

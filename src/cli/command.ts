@@ -8,9 +8,9 @@ import { AdminClient } from "./admin/admin-client.ts";
 import { TIME_FORMATS, TimeFormatter } from "./admin/times.ts";
 import type { RunNodeOptions } from "./backup/restored-node.ts";
 import { ClusterClient, type OperatorCalls } from "./operator/cluster-client.ts";
+import { type CommandIo, createCommandIo, printFailure } from "./operator/command-io.ts";
 import { type ExitCode, usageError } from "./operator/operator-error.ts";
 import { parseTimeoutMs } from "./operator/operator-values.ts";
-import { type CommandIo, createCommandIo, printFailure } from "./operator/speaker.ts";
 import { renderBorderedTable, renderTable, type TableCell } from "./operator/table.ts";
 import type { Terminal } from "./operator/terminal.ts";
 

@@ -6,7 +6,7 @@ import { Finder, finderIsOpen } from "./frame/finder.tsx";
 import { ShortcutList, shortcutsAreShown } from "./frame/key-list.tsx";
 import { useShortcuts } from "./frame/keys.ts";
 import { onDemand } from "./frame/on-demand.tsx";
-import { currentView, linkTo, navigate } from "./frame/place.ts";
+import { currentView, linkTo, navigate } from "./frame/router.ts";
 import { SignIn } from "./frame/sign-in.tsx";
 import { ClusterPage } from "./pages/cluster/cluster-page.tsx";
 import { InvocationsPage } from "./pages/invocations/invocations-page.tsx";

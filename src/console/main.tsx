@@ -3,8 +3,8 @@ import { render } from "preact";
 import { Console } from "./console.tsx";
 import { watchConnection } from "./frame/connection.ts";
 import { listenForKeys } from "./frame/keys.ts";
-import { watchOtherTabs } from "./frame/neighbours.ts";
-import { followLinks } from "./frame/place.ts";
+import { watchOtherTabs } from "./frame/other-tabs.ts";
+import { followLinks } from "./frame/router.ts";
 
 followLinks();
 listenForKeys();

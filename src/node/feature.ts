@@ -2,7 +2,7 @@
 
 import type { Cluster, Metadata } from "#cluster";
 import type { DocumentCopies } from "#platform/documents/document-copies";
-import type { SecretEncryptor } from "#platform/documents/secret-keeper";
+import type { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import type { Admission, Inspector, PartitionHost } from "#runtime/partition/index";
 import type { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
 import type { SchemaRegistry } from "#runtime/schema/index";

@@ -27,7 +27,7 @@ import { openEvents } from "./features/events.ts";
 import { openImport } from "./features/import.ts";
 import { openKafka } from "./features/kafka.ts";
 import { openKeys } from "./features/keys.ts";
-import { openLimitUsage } from "./features/limits.ts";
+import { openLimitUsage } from "./features/limit-usage.ts";
 import { openLinks } from "./features/links.ts";
 import { openObjects } from "./features/objects.ts";
 import { openRegistry } from "./features/registry.ts";

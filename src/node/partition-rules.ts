@@ -5,7 +5,7 @@
 
 import type { ConditionFinding } from "#base/conditions";
 import { ANY_CONCURRENCY, readFlowSettings } from "#core/model/index";
-import { KEY_SOURCE } from "#core/model/object-settings";
+import { KEY_SOURCE } from "#core/model/services/object-settings";
 import { allows } from "#core/records/formats";
 import { type LimitRule, type PartitionRule, pauseOf } from "#core/state-machine/index";
 import type { ObjectRule } from "#core/state-machine/objects/catalogue";

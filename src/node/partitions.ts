@@ -1,7 +1,7 @@
 import { ClusterPause } from "#backup/restore/pause";
 import { assertPresent } from "#base/assert";
 import { type Cluster, type ClusterOptions, deferTurn, type StartedParts } from "#cluster";
-import { SecretEncryptor } from "#platform/documents/secret-keeper";
+import { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import type { BuiltInCalls, NodeInvoker } from "#runtime/invoker/index";
 import { Admission, PartitionHost } from "#runtime/partition/index";

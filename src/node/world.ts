@@ -11,7 +11,7 @@ import type { KafkaEnvironment } from "#connectors/kafka/index";
 import type { Conditions } from "#core/conditions/condition-table";
 import type { openRocksDbEngine } from "#engine";
 import type { StetConfiguration } from "#platform/config/index";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { CrashSuspects, createTransport } from "#runtime/invoker/index";
 import type { Authorizer } from "#security/auth/authorizer";

@@ -15,7 +15,7 @@ import { openRocksDbEngine } from "#engine";
 import { limitRule } from "#fixtures/limit-partitions";
 import { PARTITION_ID, RELEASED } from "#fixtures/partition";
 import { remote } from "#fixtures/partition-commands";
-import { createCacheBudgets } from "#runtime/partition-store/cache-budgets";
+import { createCacheBudgets } from "#runtime/partition-store/cache/cache-budgets";
 import { PartitionStore, StoreFlusher } from "#runtime/partition-store/index";
 
 const MESSAGES_PER_RECORD = 100;

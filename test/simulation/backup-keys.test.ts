@@ -9,7 +9,7 @@ import { afterAll, describe, expect, test } from "vitest";
 import { chooseRestorePoint, listBackups } from "#backup/backups/index";
 import { assertPresent } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import type { EventsDocument } from "#connectors/events/event-book";
+import type { EventsDocument } from "#connectors/events/events-document";
 import { FOLDERS_DOCUMENT } from "#core/api-types/backups";
 import type { KeyReport } from "#core/api-types/operators";
 import { unavailable } from "../unit/backup/snapshots/memory-store.ts";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { chooseRestorePoint, listBackups, verifyRestorePoint } from "#backup/backups/index";
 import type { BackupStatus } from "#core/api-types/backups";
-import { TOKEN_FORMAT } from "#security/auth/token-book";
+import { TOKEN_FORMAT } from "#security/auth/token-list";
 import { MemoryStore, unavailable } from "../unit/backup/snapshots/memory-store.ts";
 import { BackedUpBank, type BankOptions, movedBy } from "./nodes/backed-up-bank.ts";
 import { leaderOf } from "./nodes/node-checks.ts";

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { coordinatorOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionHost } from "#runtime/partition/index";
-import { CLAIMS, TICKETS } from "#runtime/partition-store/limit-rows";
+import { CLAIMS, TICKETS } from "#runtime/partition-store/rows/limit-rows";
 import { BackedUpBank, type BankOptions } from "./nodes/backed-up-bank.ts";
 import type { Handler } from "./nodes/sim-attempt.ts";
 

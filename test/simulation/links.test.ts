@@ -8,7 +8,7 @@ import { deflateSync, gzipSync } from "node:zlib";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { decodeJson } from "#base/json-bytes";
 import { anyOf } from "#fixtures/partition-commands";
-import { adaptEventsToFormat } from "#runtime/partition/leadership/event-notes";
+import { adaptEventsToFormat } from "#runtime/partition/leadership/event-format";
 import { DataDirectory } from "../../cluster/membership/data-directory.ts";
 import { BackedUpBank, type BankOptions } from "./nodes/backed-up-bank.ts";
 import { type Handler, TerminalError } from "./nodes/sim-attempt.ts";

@@ -139,13 +139,13 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   },
   {
     name: "a taken-over image is not durable before the log relies on it",
-    file: "src/runtime/partition-store/restore-partition.ts",
+    file: "src/runtime/partition-store/image/restore-partition.ts",
     from: "  await engine.write(batch);\n  await engine.flush();",
     to: "  await engine.write(batch);",
   },
   {
     name: "an image leaves out what was there before",
-    file: "src/runtime/partition-store/restore-partition.ts",
+    file: "src/runtime/partition-store/image/restore-partition.ts",
     from: "  if (before.length > 0) batch.deleteRange(start, end);\n",
     to: "",
   },
@@ -211,13 +211,13 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   },
   {
     name: "what was in flight is forgotten when a receiver is lost",
-    file: "src/runtime/partition/leadership/outbox-lane.ts",
+    file: "src/runtime/partition/leadership/outbox-queue.ts",
     from: "  takeBack(): void {\n",
     to: "  takeBack(): void {\n    this.#start += this.#inFlightCount;\n",
   },
   {
     name: "messages in flight are taken back behind those that wait",
-    file: "src/runtime/partition/leadership/outbox-lane.ts",
+    file: "src/runtime/partition/leadership/outbox-queue.ts",
     from: "  takeBack(): void {\n",
     to: "  takeBack(): void {\n    this.#held.push(...this.#held.splice(this.#start, this.#inFlightCount));\n",
   },
@@ -229,7 +229,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   },
   {
     name: "a partition that was set back uses numbers again that its receivers have seen",
-    file: "src/runtime/partition-store/set-backs.ts",
+    file: "src/runtime/partition-store/metadata/replica-rollbacks.ts",
     from: "      highest = Math.max(highest, next.sequence);\n",
     to: "",
   },
@@ -397,7 +397,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   },
   {
     name: "a leader that thaws starts what was granted before it froze",
-    file: "src/runtime/invoker/attempt-starter.ts",
+    file: "src/runtime/invoker/execution/attempt-starter.ts",
     from: "if (confirmed === undefined) this.#readInput(active);",
     to: "if (active.attemptCount > 0) this.#readInput(active);",
   },
@@ -409,7 +409,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   },
   {
     name: "a rate does not count what is granted and has not started",
-    file: "src/core/state-machine/flow-control/home/meter.ts",
+    file: "src/core/state-machine/flow-control/coordinator/meter.ts",
     from: "let used = countOf(reading.meter.pending, rate.unit);",
     to: "let used = 0;",
   },
@@ -421,7 +421,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   },
   {
     name: "keys keep the turns of an old rate",
-    file: "src/core/state-machine/flow-control/home/turns.ts",
+    file: "src/core/state-machine/flow-control/coordinator/fair-queueing.ts",
     from: "nodes.set(name, { ...node, turn: above.present });",
     to: "",
   },
@@ -457,7 +457,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   },
   {
     name: "a large call blocks the budget of its whole level",
-    file: "src/core/state-machine/flow-control/home/obstacles.ts",
+    file: "src/core/state-machine/flow-control/coordinator/obstacles.ts",
     from: "if (leftOf(reading, budget) * BUDGET_STEPS < count) return",
     to: "if (count > 0) return",
   },

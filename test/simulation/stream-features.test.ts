@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import type { InvocationId, StreamSuccess } from "#core/model/index";
 import { appendOf, CHAT, createOf, messagesOf } from "#fixtures/stream-commands";
-import { STREAM_HEADS } from "#runtime/partition-store/stream-rows";
+import { STREAM_HEADS } from "#runtime/partition-store/rows/stream-rows";
 import { DataDirectory } from "../../cluster/membership/data-directory.ts";
 import type { SimServer } from "./nodes/sim-server.ts";
 import { type Line, ScriptedCluster } from "./streams/scripted-cluster.ts";

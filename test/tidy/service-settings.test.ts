@@ -11,7 +11,7 @@ test("a setting of services is named in three files, and where it takes effect",
   const places = files.map(({ path }) => path).filter((path) => !EFFECT.test(path));
 
   expect(places.toSorted()).toEqual([
-    "src/core/model/service-settings.ts",
+    "src/core/model/services/service-settings.ts",
     "src/platform/config/configuration.ts",
     "src/platform/config/invoker-section.ts",
   ]);

@@ -38,7 +38,7 @@ import type { SubscriptionServices } from "./routes/subscriptions.ts";
 import type { StreamViewServices } from "./routes/view-streams.ts";
 import type { CauseTrends } from "./views/cause-trends.ts";
 import type { EventStreamLimiter } from "./views/event-stream.ts";
-import type { LiveResponses } from "./views/live-answers.ts";
+import type { LiveResponses } from "./views/live-responses.ts";
 import type { OutlookService } from "./views/outlook-service.ts";
 
 /** The response of `GET /version`, apart from the API versions. */

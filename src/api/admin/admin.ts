@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Operation } from "#base/operation";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { HttpHandler, HttpRequest, HttpResponse } from "#platform/listener/http-server";
 import { Authorizer, type RateOptions } from "#security/auth/authorizer";
 import { knownTokens } from "#security/auth/known-tokens";
@@ -35,7 +35,7 @@ import { ALL_ROUTES } from "./routes/all-routes.ts";
 import { health } from "./routes/server.ts";
 import { CauseTrends } from "./views/cause-trends.ts";
 import { EventStreamLimiter } from "./views/event-stream.ts";
-import { LiveResponses } from "./views/live-answers.ts";
+import { LiveResponses } from "./views/live-responses.ts";
 import { OutlookService } from "./views/outlook-service.ts";
 import { WebUi } from "./web-ui/web-ui.ts";
 

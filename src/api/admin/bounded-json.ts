@@ -1,6 +1,6 @@
 /** Parses JSON from clients, with a bound on the parsing cost. */
 import { REQUEST_BYTES_MAX } from "#base/tool-requests";
-import { awaitTimeSlice } from "#platform/listener/body-turns";
+import { awaitTimeSlice } from "#platform/listener/body-throttle";
 import { tooLarge } from "./body-size.ts";
 
 /** The maximum nesting depth of a request body. No valid request needs more than a few levels. */

@@ -3,7 +3,7 @@ import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { ByteGatherer } from "#base/byte-gatherer";
 import { printJson } from "#base/json-text";
-import { awaitTimeSlice } from "#platform/listener/body-turns";
+import { awaitTimeSlice } from "#platform/listener/body-throttle";
 import type { HttpRequest, HttpResponse } from "#platform/listener/http-server";
 import { AdminError } from "./admin-error.ts";
 import { type BodyReservation, tooLarge } from "./body-size.ts";

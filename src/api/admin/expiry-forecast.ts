@@ -8,7 +8,7 @@ import type { SchemaSnapshot } from "#runtime/schema/index";
 import { type ObjectSettings, objectSettingsOf } from "#runtime/schema/object-settings";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices } from "./admin-services.ts";
-import { parsePageCursor, printPageCursor } from "./page-place.ts";
+import { parsePageCursor, printPageCursor } from "./page-cursor.ts";
 import { queryPartition } from "./views/inspectors.ts";
 import type { ExpiryResponse } from "./views/object-expiry.ts";
 

@@ -13,7 +13,7 @@ import {
   isWithinRestrictions,
   mayAllowService,
   type TokenRestrictions,
-} from "#security/permissions/limits";
+} from "#security/permissions/token-restrictions";
 import { type ClientView, viewOf } from "#security/permissions/view";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices, AllAdminServices, QueryRunner } from "./admin-services.ts";

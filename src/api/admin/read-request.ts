@@ -1,7 +1,7 @@
 /** Reads a request's query and body, according to its route's declaration. */
 import { explainStrayDryRun, findStrayDryRun } from "#base/dry-run";
 import { isPublicOperation } from "#base/operation";
-import { enqueueBody, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-turns";
+import { enqueueBody, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-throttle";
 import type { HttpRequest } from "#platform/listener/http-server";
 import { AdminError } from "./admin-error.ts";
 import { BODY_SIZES, type BodyReservation, nodeBusyError } from "./body-size.ts";

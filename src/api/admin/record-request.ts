@@ -1,8 +1,8 @@
 import { isPublicOperation } from "#base/operation";
 import type { Random } from "#base/random";
 import type { HttpRequest } from "#platform/listener/http-server";
+import { printAuditFields } from "#security/audit/audit-fields";
 import type { AuditEnd } from "#security/audit/audit-log";
-import { printAuditFields } from "#security/audit/facts";
 import { NO_AUDIT } from "#security/audit/no-audit";
 import type { Identity, RequestCredentials } from "#security/auth/identity";
 import type { AllAdminServices } from "./admin-services.ts";

@@ -1,8 +1,8 @@
 import type { z } from "zod";
 import type { Access, Operation, OperationSubject } from "#base/operation";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
+import type { AuditFields } from "#security/audit/audit-fields";
 import type { AuditEnd } from "#security/audit/audit-log";
-import type { AuditFields } from "#security/audit/facts";
 import type { RequestCredentials, VerifiedIdentity } from "#security/auth/identity";
 import type { AdminServices, AllAdminServices } from "./admin-services.ts";
 import type { BodySize } from "./body-size.ts";

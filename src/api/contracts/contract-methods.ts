@@ -15,7 +15,7 @@ import {
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { assert } from "#base/assert";
 import { printJson } from "#base/json-text";
-import type { HandlerMessages } from "#core/model/contract-path";
+import type { HandlerMessages } from "#core/model/json/contract-path";
 import type { StoredContract } from "./contract-document.ts";
 import { registryOf } from "./contract-files.ts";
 import { DescribedFiles } from "./described-files.ts";

@@ -1,6 +1,6 @@
 import { assertPresent } from "#base/assert";
 import type { Logger } from "#base/logger";
-import type { HandlerMessages } from "#core/model/contract-path";
+import type { HandlerMessages } from "#core/model/json/contract-path";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import type { ServiceContract } from "#runtime/schema/contract-templates";
 import {

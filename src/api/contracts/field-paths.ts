@@ -2,9 +2,9 @@
 import { type DescEnum, type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { protoCamelCase } from "@bufbuild/protobuf/reflect";
 import { FeatureSet_FieldPresence, isWrapperDesc } from "@bufbuild/protobuf/wkt";
-import type { ContractField, ContractPath } from "#core/model/contract-path";
+import { shortenText } from "#core/model/encoding/shorten-text";
 import type { AboutPath } from "#core/model/index";
-import { shortenText } from "#core/model/shorten-text";
+import type { ContractField, ContractPath } from "#core/model/json/contract-path";
 import { suggestKey } from "#platform/config/suggestion";
 
 /** The JSON of these messages can have any members. */

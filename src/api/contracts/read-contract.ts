@@ -5,7 +5,7 @@ import { ServerError } from "#core/errors/index";
 import type { StoredContract } from "./contract-document.ts";
 import { encodeNeededFiles, filesOf, registryOf } from "./contract-files.ts";
 import { ContractMethods } from "./contract-methods.ts";
-import { findBreakingChanges } from "./find-problems.ts";
+import { findBreakingChanges } from "./find-breaking-changes.ts";
 import { findKeyFields } from "./key-field.ts";
 import { linkFiles } from "./link-files.ts";
 import { type RawDescriptorFile, readRawFiles } from "./raw-files.ts";

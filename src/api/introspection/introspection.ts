@@ -9,11 +9,10 @@ import { encodeInvocationIds, type LostWaits } from "#runtime/partition/lost-wai
 import type { RuleDocument, SchemaSnapshot } from "#runtime/schema/index";
 import type { KeySecrets } from "#security/encryption/index";
 import { type ClientView, WHOLE_VIEW } from "#security/permissions/view";
-import { restrictSources } from "./limit-sources.ts";
 import { memoryBudgetOf } from "./process/memory-budget.ts";
-import { RequestSlots } from "./process/places.ts";
 import { type Environment, QueryProcess } from "./process/query-process.ts";
 import { CANCELLED, queueTimeoutError, UNAVAILABLE } from "./process/refusals.ts";
+import { RequestSlots } from "./process/request-slots.ts";
 import { QuerySupervisor, type SupervisedRequest } from "./process/supervisor.ts";
 import type { LookUpResult } from "./queries/look-up.ts";
 import { PageGate } from "./queries/page-gate.ts";
@@ -26,6 +25,7 @@ import {
   type ToSqlIndex,
 } from "./queries/worker-protocol.ts";
 import { QueryError } from "./query-error.ts";
+import { restrictSources } from "./restrict-sources.ts";
 import { SqlIndexLink } from "./sql-index/index-link.ts";
 import { sqlIndexPaths } from "./sql-index/index-paths.ts";
 import type { TableSources } from "./table.ts";

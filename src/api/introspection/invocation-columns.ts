@@ -17,7 +17,7 @@ import {
   stageOf,
   WAIT_CAUSES,
   waitCauseOf,
-} from "./queue-facts.ts";
+} from "./queue-values.ts";
 import type { Cell, Column, ColumnType, TableContext } from "./table.ts";
 
 /** The names of service types in the tables. */

@@ -10,7 +10,7 @@ import type { FollowedDocumentName } from "#platform/documents/document-table";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { type BackupOrigin, CLUSTERS_FOLDER } from "./backup-format.ts";
 import { readCatalog } from "./catalog.ts";
-import { folderOf, knowsToken, readFolderRegistry, readOwner } from "./folder-book.ts";
+import { folderOf, knowsToken, readFolderRegistry, readOwner } from "./folder-registry.ts";
 import { keysIdOf, readFollowedDocuments, readNewestDocuments } from "./newest-documents.ts";
 
 const FOLDERS_AT_ONCE = 8;

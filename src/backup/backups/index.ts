@@ -5,7 +5,7 @@
 export { BackupNode } from "./backup-node.ts";
 export { backupSeed } from "./backup-seed.ts";
 export { checkCopies, findKeyHolders } from "./check-copies.ts";
-export { folderOf, initialFolderRegistry } from "./folder-book.ts";
+export { folderOf, initialFolderRegistry } from "./folder-registry.ts";
 export { KEY_DOCUMENT, readNewestDocuments } from "./newest-documents.ts";
 export { chooseRestorePoint, listBackups, type RestorePoint } from "./restore-point.ts";
 export { verifyRestorePoint } from "./verify.ts";

@@ -1,6 +1,6 @@
 import { hasCode, ServerError } from "#core/errors/index";
 import { askLeader } from "#runtime/partition/inspection/inspectors";
-import { notLeader } from "#runtime/partition/inspection/leader-question";
+import { notLeader } from "#runtime/partition/inspection/leader-query";
 import type { PartitionProcessor } from "#runtime/partition/processor";
 import type { BackupHost } from "./backup-host.ts";
 

@@ -13,8 +13,8 @@ import {
   knowsToken,
   readFolderRegistry,
   readOwner,
-} from "./folder-book.ts";
-import { ManagedFolder } from "./kept-folder.ts";
+} from "./folder-registry.ts";
+import { ManagedFolder } from "./managed-folder.ts";
 import {
   digestKeys,
   findUndestroyed,

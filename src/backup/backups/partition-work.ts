@@ -7,7 +7,7 @@ import { sleep } from "#async/sleep";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import { ServerError } from "#core/errors/index";
 import { readLog } from "#runtime/partition/backup/read-log";
-import { notLeader } from "#runtime/partition/inspection/leader-question";
+import { notLeader } from "#runtime/partition/inspection/leader-query";
 import type { PartitionProcessor } from "#runtime/partition/processor";
 import type { PartitionImage } from "#runtime/partition-store/index";
 import { type BackupPart, CATALOG_KEY, partsPrefix } from "./backup-format.ts";

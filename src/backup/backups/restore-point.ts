@@ -20,7 +20,7 @@ import {
   readFile,
 } from "./backup-format.ts";
 import { readCatalog } from "./catalog.ts";
-import { folderOf, readOwner } from "./folder-book.ts";
+import { folderOf, readOwner } from "./folder-registry.ts";
 import { type ArchivedCut, findChainEnd, findCut, readableUntil } from "./log-chain.ts";
 
 /** The folder of one cluster. */

@@ -3,6 +3,7 @@ import { errorMessage } from "#base/error-message";
 import { decode } from "#base/wire-codec";
 import { IMPORT_ENTRIES_MAX, IMPORT_ROWS_MAX } from "#core/api-types/import";
 import { ServerError } from "#core/errors/index";
+import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import {
   COMMAND_TYPES,
   decodeInput,
@@ -18,7 +19,6 @@ import {
   splitInstance,
   TIME_MS_MAX,
 } from "#core/model/index";
-import { findScopeNameProblem } from "#core/model/scope-name";
 import { importBatchCodec } from "#core/records/import-codec";
 import { decodeCommand, isSupportedVersion } from "#core/service-protocol/index";
 import type { ImportedInvocation, ImportedRow } from "#core/state-machine/imported-rows";

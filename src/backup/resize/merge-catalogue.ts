@@ -1,8 +1,8 @@
 /** Builds a new partition's catalogue of the services whose objects expire. */
 import type { CataloguedService } from "#core/state-machine/objects/catalogue";
-import { CATALOGUED_SERVICES } from "#runtime/partition-store/catalogue-rows";
 import { PartitionTables } from "#runtime/partition-store/index";
-import { prefixOf } from "#runtime/partition-store/row-layout";
+import { CATALOGUED_SERVICES } from "#runtime/partition-store/rows/catalogue-rows";
+import { prefixOf } from "#runtime/partition-store/tables/row-layout";
 import type { RowTransfer } from "./transfer.ts";
 
 /**

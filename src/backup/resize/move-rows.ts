@@ -11,7 +11,6 @@ import {
 } from "#core/records/row-codec";
 import type { AnyTimer } from "#core/state-machine/index";
 import type { KeyValueRow } from "#engine";
-import { statusIn } from "#runtime/partition-store/ended-rows";
 import {
   prefixEnd,
   readTextKey,
@@ -20,7 +19,8 @@ import {
   TABLES,
   tablePrefix,
 } from "#runtime/partition-store/keys";
-import { readTimerKey } from "#runtime/partition-store/timer-keys";
+import { statusIn } from "#runtime/partition-store/rows/ended-rows";
+import { readTimerKey } from "#runtime/partition-store/rows/timer-keys";
 import type { RowTransfer } from "./transfer.ts";
 
 /**

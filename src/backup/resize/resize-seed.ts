@@ -7,13 +7,16 @@ import { SETTINGS_FORMAT, sinkNames } from "#connectors/change-feed/settings";
 import type { RecordPosition } from "#core/state-machine/index";
 import type { KeyValueEngine } from "#engine";
 import { restoreImage } from "#runtime/partition/backup/restore-image";
-import { MetadataRows, type PartitionMetadata } from "#runtime/partition-store/facts";
 import { PartitionImage } from "#runtime/partition-store/index";
 import { tablePrefixes } from "#runtime/partition-store/keys";
+import {
+  MetadataRows,
+  type PartitionMetadata,
+} from "#runtime/partition-store/metadata/partition-metadata";
 import { deliverMessages } from "./deliver-messages.ts";
 import { mergeCatalogue } from "./merge-catalogue.ts";
 import { type FeedDestinations, mergeChanges, moveChanges, readFeed } from "./merge-changes.ts";
-import { mergePartitionMetadata } from "./merge-facts.ts";
+import { mergePartitionMetadata } from "./merge-metadata.ts";
 import { mergeProducers } from "./merge-producers.ts";
 import { RowMover } from "./move-rows.ts";
 import { partitionIn, RowTransfer } from "./transfer.ts";

@@ -1,4 +1,5 @@
 import { hasCode } from "#core/errors/index";
+import type { ClusterSnapshotFolder } from "./cluster-snapshot-folder.ts";
 import type { StoredLatest } from "./read-snapshots.ts";
 import {
   type ExportedImage,
@@ -6,7 +7,6 @@ import {
   type SnapshotArchiveOptions,
 } from "./snapshot-archive.ts";
 import type { LatestSnapshot } from "./snapshot-format.ts";
-import type { ClusterSnapshotFolder } from "./snapshot-home.ts";
 
 export type ExportArchive = Pick<SnapshotArchive, "location" | "latest" | "write">;
 

@@ -3,6 +3,7 @@ import type { Metadata, MetadataDocument } from "#cluster";
 import { hasCode } from "#core/errors/index";
 import { FOLLOWED_DOCUMENTS } from "#platform/documents/document-table";
 import type { ObjectStore } from "#platform/object-store/object-store";
+import type { ClusterSnapshotFolder } from "./cluster-snapshot-folder.ts";
 import type { ArchiveIdentity } from "./snapshot-archive.ts";
 import {
   CLUSTER_BYTES_MAX,
@@ -11,7 +12,6 @@ import {
   decodeClusterDocuments,
   encodeFile,
 } from "./snapshot-format.ts";
-import type { ClusterSnapshotFolder } from "./snapshot-home.ts";
 
 /** The prefix of the product's documents. The other documents describe the cluster's nodes. */
 const DOCUMENT_PREFIX = "schema/";

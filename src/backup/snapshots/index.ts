@@ -6,6 +6,7 @@
  * and closes it before the exporter, so that the shutdown does not wait for pending requests.
  */
 export { ClusterArchive } from "./cluster-archive.ts";
+export { ClusterSnapshotFolder } from "./cluster-snapshot-folder.ts";
 export { DocumentBackup, readDocuments, versionsOf } from "./document-backup.ts";
 export type { SnapshotMetrics } from "./export-metrics.ts";
 export { FolderCheck } from "./folder-check.ts";
@@ -16,5 +17,4 @@ export { readSeed } from "./restore-cluster.ts";
 export { decodeReport, REPORT_DOCUMENT, type RestoreReport } from "./restore-report.ts";
 export { type ArchiveIdentity, ORIGIN_DOCUMENT } from "./snapshot-archive.ts";
 export { type ExportedPartition, SnapshotExporter } from "./snapshot-exporter.ts";
-export { ClusterSnapshotFolder } from "./snapshot-home.ts";
 export { SnapshotServices } from "./snapshot-services.ts";

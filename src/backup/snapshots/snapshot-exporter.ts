@@ -5,7 +5,7 @@ import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import { historyOf, type SnapshotSource } from "#cluster";
 import { hasCode } from "#core/errors/index";
-import { notLeader } from "#runtime/partition/inspection/leader-question";
+import { notLeader } from "#runtime/partition/inspection/leader-query";
 import type { ExportArchive } from "./cluster-archive.ts";
 import type { SnapshotMetrics } from "./export-metrics.ts";
 import type { LatestSnapshot } from "./snapshot-format.ts";

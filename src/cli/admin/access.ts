@@ -1,10 +1,10 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { urlPath } from "#base/url-path";
 import type { CreatedToken, TokenLimits, TokenList, TokenReply } from "#core/api-types/access";
-import { RESTRICTION_KINDS, ROLE_NAMES, type Role } from "#core/model/role-names";
+import { RESTRICTION_KINDS, ROLE_NAMES, type Role } from "#core/model/security/role-names";
 import { describeRights } from "#security/permissions/grants";
-import { describeRestrictions } from "#security/permissions/limits";
 import { parseRate, RATE_FORM } from "#security/permissions/rate";
+import { describeRestrictions } from "#security/permissions/token-restrictions";
 import {
   type CommandRun,
   changingCommand,

@@ -10,7 +10,7 @@ import { parse as parseToml } from "smol-toml";
 import { decodeText } from "#base/decode-text";
 import { usageError } from "../operator/operator-error.ts";
 import { splitList } from "../operator/operator-values.ts";
-import { findLogin } from "./kept-logins.ts";
+import { findLogin } from "./saved-logins.ts";
 
 /** The flags that select a server and its token. */
 export interface AddressFlags {

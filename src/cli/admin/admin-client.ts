@@ -12,7 +12,7 @@ import {
   OperatorError,
 } from "../operator/operator-error.ts";
 import type { EnvironmentVariables } from "./admin-address.ts";
-import { loadClientTlsOptions } from "./own-certificate.ts";
+import { loadClientTlsOptions } from "./client-certificate.ts";
 
 /** Connection settings for the admin API. */
 export interface AdminClientOptions {

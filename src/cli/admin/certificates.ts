@@ -10,7 +10,7 @@ import type {
   CreatedJoinToken,
   ReplacedAuthority,
 } from "#core/api-types/access";
-import { ROLE_NAMES, type Role } from "#core/model/role-names";
+import { ROLE_NAMES, type Role } from "#core/model/security/role-names";
 import { type CommandRun, changingCommand, withAction } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
 import { roleOption } from "./role-option.ts";

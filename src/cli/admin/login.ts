@@ -12,7 +12,7 @@ import { adminCommand, type CommandRun, withAction } from "../command.ts";
 import { notFound, OperatorError, usageError } from "../operator/operator-error.ts";
 import { findAdmin } from "./admin-address.ts";
 import { startCallbackServer } from "./callback-server.ts";
-import { findLogin, saveLogin } from "./kept-logins.ts";
+import { findLogin, saveLogin } from "./saved-logins.ts";
 
 /** Added to the polling interval when the provider responds with `slow_down`. */
 const SLOWER_MS = 5_000;

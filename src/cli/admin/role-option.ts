@@ -1,5 +1,5 @@
 import { Option } from "commander";
-import type { Role } from "#core/model/role-names";
+import type { Role } from "#core/model/security/role-names";
 import { ROLES } from "#security/permissions/roles";
 
 /** `--role`, which may be repeated. */

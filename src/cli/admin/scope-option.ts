@@ -3,7 +3,7 @@
  */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { printWord } from "#core/filter-words/index";
-import { findScopeNameProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import type { CommandRun } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
 import type { TableCell } from "../operator/table.ts";

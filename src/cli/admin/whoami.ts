@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { VersionReply } from "#core/api-types/server";
 import { adminCommand, withAction } from "../command.ts";
 import { findAdmin } from "./admin-address.ts";
-import { findLogin } from "./kept-logins.ts";
+import { findLogin } from "./saved-logins.ts";
 
 export function whoamiCommand(): Command {
   const command = adminCommand(

@@ -2,11 +2,11 @@ import type { Command } from "commander";
 import type { BackupList, BackupStatus } from "#core/api-types/backups";
 import { commandGroup, operatorCommand, withAction, withConfirmation } from "../command.ts";
 import { notFound } from "../operator/operator-error.ts";
-import { callBackupService } from "./ask-backups.ts";
 import { type BackupSourceOptions, backupSourceCommand } from "./backup-options.ts";
+import { callBackupService } from "./call-backup-service.ts";
 import { createCommand } from "./create-backup.ts";
 import { describeBackupList, describeBackupStatus } from "./describe-backups.ts";
-import { readLocalTime } from "./moments.ts";
+import { readLocalTime } from "./point-in-time.ts";
 import { restoreCommand } from "./restore-backup.ts";
 import { verifyCommand } from "./verify-backup.ts";
 

@@ -23,9 +23,9 @@ import { openStore } from "#platform/object-store/configured-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { CommandRun } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
-import { callBackupService } from "./ask-backups.ts";
 import type { BackupSourceOptions, RestorePointOptions } from "./backup-options.ts";
-import { formatPointInTime, parsePointInTime, readLocalTime } from "./moments.ts";
+import { callBackupService } from "./call-backup-service.ts";
+import { formatPointInTime, parsePointInTime, readLocalTime } from "./point-in-time.ts";
 import type { NodeSettings } from "./restored-settings.ts";
 
 export { listBackups, verifyRestorePoint } from "#backup/backups/index";

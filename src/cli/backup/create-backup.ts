@@ -4,8 +4,8 @@ import type { BackupList, BackupName, BackupStatus, BackupSummary } from "#core/
 import { type CommandRun, operatorCommand, withAction } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import { formatAge } from "../operator/operator-values.ts";
-import { callBackupService } from "./ask-backups.ts";
-import { formatPointInTime, readLocalTime } from "./moments.ts";
+import { callBackupService } from "./call-backup-service.ts";
+import { formatPointInTime, readLocalTime } from "./point-in-time.ts";
 import { showProgress } from "./progress.ts";
 
 interface CreateOptions {

@@ -9,7 +9,7 @@ import type {
 } from "#core/api-types/backups";
 import { formatAge } from "../operator/operator-values.ts";
 import { renderTable } from "../operator/table.ts";
-import { formatPointInTime, type LocalTime } from "./moments.ts";
+import { formatPointInTime, type LocalTime } from "./point-in-time.ts";
 
 /** Describes the backups of one cluster, and the points in time that can be restored. */
 export function describeBackupList(list: BackupList, { zone }: LocalTime): string {

@@ -9,7 +9,7 @@ import { OperatorError } from "../operator/operator-error.ts";
 import { formatReplication, parseCount, parseReplication } from "../operator/operator-values.ts";
 import { type RestorePointOptions, restorePointCommand } from "./backup-options.ts";
 import { describeOrigin } from "./describe-backups.ts";
-import { formatPointInTime, parsePointInTime, readLocalTime } from "./moments.ts";
+import { formatPointInTime, parsePointInTime, readLocalTime } from "./point-in-time.ts";
 import { type ReadyNode, runRestoredNode } from "./restored-node.ts";
 import { type NodeSettings, restoredNodeSettings } from "./restored-settings.ts";
 

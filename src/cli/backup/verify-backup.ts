@@ -9,7 +9,7 @@ import { type CommandRun, withAction } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import { type RestorePointOptions, restorePointCommand } from "./backup-options.ts";
 import { describeContents, describeOrigin } from "./describe-backups.ts";
-import { readLocalTime } from "./moments.ts";
+import { readLocalTime } from "./point-in-time.ts";
 import { showProgress } from "./progress.ts";
 import { runRestoredNode } from "./restored-node.ts";
 import { restoredNodeSettings } from "./restored-settings.ts";

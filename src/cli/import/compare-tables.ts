@@ -20,8 +20,8 @@ import {
   STATE_TABLE,
 } from "./compared-tables.ts";
 import { formatCount, StepProgress } from "./progress.ts";
+import { SqlClient } from "./sql-client.ts";
 import type { ImportContext } from "./stop-source.ts";
-import { SqlClient } from "./tables.ts";
 
 /** Limits for one query, which keep it within the cluster's timeout and the command's memory. */
 const QUERY = { rowsMax: 150_000, bytesMax: 32 * 1024 * 1024 };

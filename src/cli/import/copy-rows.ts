@@ -20,8 +20,8 @@ import {
   readWaits,
 } from "./read-unfinished.ts";
 import type { RestateClient } from "./source.ts";
+import { withRetries } from "./sql-client.ts";
 import type { ImportContext } from "./stop-source.ts";
-import { withRetries } from "./tables.ts";
 
 type Copy = ImportContext & { readonly ingress: RestateClient };
 

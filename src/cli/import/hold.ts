@@ -2,8 +2,9 @@
  * The import holds an invocation on Restate by suspending it on a signal that is never sent. The
  * signal's name encodes data that SQL does not show, so that Restate itself stores that data.
  */
-import { futureFromJson, futureJson } from "#core/model/future-json";
+
 import type { Future, Uint64Halves } from "#core/model/index";
+import { futureFromJson, futureJson } from "#core/model/journal/future-json";
 
 const PREFIX = "stet-import:";
 

@@ -16,9 +16,9 @@ import { COMPLETED_JOURNAL_LIMITS } from "./compared-tables.ts";
 import { withJournals } from "./journals.ts";
 import type { EmitRow } from "./read-unfinished.ts";
 import type { RestateClient } from "./source.ts";
+import { withRetries } from "./sql-client.ts";
 import { endOf, invocationOf, SELECT_STATUS, type StatusRow } from "./status-row.ts";
 import type { ImportContext } from "./stop-source.ts";
-import { withRetries } from "./tables.ts";
 
 const FETCHES_MAX = 8;
 /** A result can be any bytes, so only this header distinguishes it from a proxy's sign-in page. */

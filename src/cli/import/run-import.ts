@@ -18,6 +18,7 @@ import {
 } from "./plan.ts";
 import type { RegistryRequest } from "./registry.ts";
 import { RestateClient } from "./source.ts";
+import { withRetries } from "./sql-client.ts";
 import { STAND_IN_PATH, StandInServer } from "./stand-in.ts";
 import {
   type ImportContext,
@@ -26,7 +27,6 @@ import {
   restartSource,
   stopSource,
 } from "./stop-source.ts";
-import { withRetries } from "./tables.ts";
 
 export async function runImport(run: ImportRun): Promise<ExitCode> {
   const { options } = run;

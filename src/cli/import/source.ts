@@ -2,7 +2,7 @@ import { AdminClient, type AdminRequest } from "../admin/admin-client.ts";
 import { EXIT_FORBIDDEN, OperatorError } from "../operator/operator-error.ts";
 import { parseTimeoutMs } from "../operator/operator-values.ts";
 import type { ImportRun } from "./import-command.ts";
-import { PAGE_ROWS_MAX, SqlClient, withRetries } from "./tables.ts";
+import { PAGE_ROWS_MAX, SqlClient, withRetries } from "./sql-client.ts";
 
 /** Client for the Restate server that is being imported. */
 export class RestateClient extends SqlClient {

@@ -12,8 +12,8 @@ import { addressOf, type ImportFile, listDeployments, listSubscriptions } from "
 import { formatCount, StepProgress } from "./progress.ts";
 import { AttemptDrainer, describeAttempts } from "./running-attempts.ts";
 import type { RestateClient } from "./source.ts";
+import { withRetries } from "./sql-client.ts";
 import { STAND_IN_PATH, type StandInServer } from "./stand-in.ts";
-import { withRetries } from "./tables.ts";
 
 /**
  * The context that all steps of an import share: the command, the Restate server and the import

@@ -1,5 +1,5 @@
 import type { MemberReply, PartitionReply } from "#cluster";
-import { matchOf, modeOf, statusOf } from "./cluster-facts.ts";
+import { matchOf, modeOf, statusOf } from "./cluster-replies.ts";
 import { formatNode } from "./operator-values.ts";
 import { renderTable, type TableCell } from "./table.ts";
 

@@ -10,7 +10,7 @@ import { type DocumentStore, VersionedDocument } from "#platform/documents/versi
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { parseCursor, printCursor } from "./cursor.ts";
 import { type ExportTask, exportFile } from "./export-files.ts";
-import { FeedController, type FeedControllerOptions } from "./feed-keeper.ts";
+import { FeedController, type FeedControllerOptions } from "./feed-controller.ts";
 import {
   FeedPartitions,
   type FeedPartitionsOptions,

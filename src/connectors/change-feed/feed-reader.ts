@@ -5,7 +5,10 @@ import type { Scheduler } from "#base/clock";
 import type { Counter } from "#base/metric";
 import { findErrorDefinition } from "#core/errors/index";
 import { type ChangePosition, type ChangeRow, endOfChanges } from "#core/state-machine/index";
-import { isWithinRestrictions, type TokenRestrictions } from "#security/permissions/limits";
+import {
+  isWithinRestrictions,
+  type TokenRestrictions,
+} from "#security/permissions/token-restrictions";
 import { parseCursor, printCursor } from "./cursor.ts";
 import type { FeedEvent } from "./feed-event.ts";
 import { type FeedPartitions, foreignCursorError, LONG_POLL_MS } from "./feed-partitions.ts";

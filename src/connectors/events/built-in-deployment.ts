@@ -4,7 +4,7 @@
  */
 import { deploymentIdFromUlid, EVENT_HANDLER, eventServiceOf, sha256 } from "#core/model/index";
 import type { StoredDeployment } from "#runtime/schema/index";
-import type { EventDestination } from "./event-book.ts";
+import type { EventDestination } from "./events-document.ts";
 
 /** The version of the service protocol that is used in process, without a connection. */
 export const EVENTS_PROTOCOL_VERSION = 6;

@@ -18,7 +18,7 @@ import {
   type KafkaTopic,
   validSecrets,
   type Webhook,
-} from "./event-book.ts";
+} from "./events-document.ts";
 import type { DeliveryFailure, OutgoingEvent } from "./outgoing-event.ts";
 import { nextDelayMs, type RetryProgress } from "./retry.ts";
 import { postWebhook } from "./webhook.ts";

@@ -10,7 +10,7 @@ import { eventServiceOf, type Header } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import type { EventRule } from "#core/state-machine/index";
 import type { DocumentName } from "#platform/documents/document-table";
-import type { SecretEncryptor } from "#platform/documents/secret-keeper";
+import type { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import type { Transport } from "#runtime/invoker/index";
 import type { StoredDeployment } from "#runtime/schema/index";
@@ -33,7 +33,7 @@ import {
   withoutDestination,
   withoutRule,
   withRule,
-} from "./event-book.ts";
+} from "./events-document.ts";
 import { generateSecret } from "./webhook.ts";
 
 export interface EventServiceOptions extends DeliveryOptions {

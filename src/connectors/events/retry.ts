@@ -2,7 +2,7 @@
 
 import { backoffMs, withJitter } from "#async/backoff";
 import type { Random } from "#base/random";
-import type { DeliverySettings } from "./event-book.ts";
+import type { DeliverySettings } from "./events-document.ts";
 import type { DeliveryFailure } from "./outgoing-event.ts";
 
 /**

@@ -8,7 +8,7 @@ import {
   revealOptions,
 } from "#base/secret-options";
 import { ServerError } from "#core/errors/index";
-import { SecretEncryptor } from "#platform/documents/secret-keeper";
+import { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import { checkProperties, type KafkaProperties, textOf, unmaskSecrets } from "./properties.ts";
 

@@ -6,7 +6,7 @@ import type {
   SubscriptionState,
   SubscriptionStatus,
 } from "#core/api-types/subscriptions";
-import type { SubscriptionReport } from "./reading.ts";
+import type { SubscriptionReport } from "./running-subscription.ts";
 import type { CheckedSubscription, StreamStatus, Subscription } from "./source.ts";
 
 export interface NodeReport extends SubscriptionReport {

@@ -6,7 +6,7 @@ import {
   RunningSubscription,
   type RunningSubscriptionOptions,
   type SubscriptionReport,
-} from "./reading.ts";
+} from "./running-subscription.ts";
 import type { SourceKind } from "./source.ts";
 import type { StoredSubscription, SubscriptionRegistry } from "./subscription-registry.ts";
 

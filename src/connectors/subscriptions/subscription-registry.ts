@@ -1,7 +1,7 @@
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import { changeSecrets } from "#base/secret-options";
-import { SecretEncryptor } from "#platform/documents/secret-keeper";
+import { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import { inheritSubscription } from "./after-restore.ts";
 import type { Subscription } from "./source.ts";

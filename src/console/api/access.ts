@@ -4,7 +4,7 @@
  */
 
 import type { Provider, ProviderList, SignInStart } from "#core/api-types/access";
-import { API, currentView, linkTo } from "../frame/place.ts";
+import { API, currentView, linkTo } from "../frame/router.ts";
 import { request } from "./client.ts";
 
 export async function listProviders(): Promise<readonly Provider[]> {

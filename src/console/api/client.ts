@@ -4,8 +4,8 @@ import { signal } from "@preact/signals";
 import { parseJsonKeepingText, printJson } from "#base/json-text";
 import { joinSegments } from "#base/url-path";
 import { checkConnection, noteResponse } from "../frame/connection.ts";
-import { hasManyTabs } from "../frame/neighbours.ts";
-import { API } from "../frame/place.ts";
+import { hasManyTabs } from "../frame/other-tabs.ts";
+import { API } from "../frame/router.ts";
 import { firstRows } from "../model/first-rows.ts";
 
 /** An error response of the admin API, with the server's message. */

@@ -4,7 +4,7 @@ import type {
   StreamList,
   StreamMessagePage,
 } from "#core/api-types/streams";
-import { hasManyTabs } from "../frame/neighbours.ts";
+import { hasManyTabs } from "../frame/other-tabs.ts";
 import { type StreamText, withPage } from "../model/stream-text.ts";
 import { ApiRefusal, request } from "./client.ts";
 

@@ -2,10 +2,10 @@ import { useSignal } from "@preact/signals";
 import type { ComponentType } from "preact";
 import { signedInName, signOut } from "../api/access.ts";
 import { needsToken } from "../api/client.ts";
-import { ActionError } from "../parts/refused.tsx";
+import { ActionError } from "../parts/action-error.tsx";
 import { DataAge } from "./age.tsx";
 import { finderIsOpen } from "./finder.tsx";
-import { currentView, linkTo } from "./place.ts";
+import { currentView, linkTo } from "./router.ts";
 
 /** A page listed in the top bar. The page itself interprets the path after its name. */
 export interface Page {

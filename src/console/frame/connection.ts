@@ -1,7 +1,7 @@
 /** Detects whether the node that serves the console is reachable. */
 import { signal } from "@preact/signals";
-import { hasManyTabs } from "./neighbours.ts";
-import { API } from "./place.ts";
+import { hasManyTabs } from "./other-tabs.ts";
+import { API } from "./router.ts";
 
 /** The time at which the node stopped responding, or undefined while it responds. */
 export const unreachableSince = signal<number | undefined>(undefined);

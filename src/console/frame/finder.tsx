@@ -4,7 +4,7 @@ import { request } from "../api/client.ts";
 import { listViews } from "../api/views.ts";
 import type { Page } from "./bar.tsx";
 import { shortcutsAreShown } from "./key-list.tsx";
-import { linkTo, navigate } from "./place.ts";
+import { linkTo, navigate } from "./router.ts";
 import { nextTheme, theme, zone } from "./theme.ts";
 
 export const finderIsOpen = signal(false);

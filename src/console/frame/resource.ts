@@ -8,7 +8,7 @@ import { errorMessage } from "#base/error-message";
 import { isBadRequest } from "../api/client.ts";
 import { type Freshness, freshnessOf, useDataAge } from "./age.tsx";
 import { unreachableSince } from "./connection.ts";
-import { livePause } from "./neighbours.ts";
+import { livePause } from "./other-tabs.ts";
 
 export interface Resource<T> {
   /** The latest response. It is kept while the next request is in flight. */

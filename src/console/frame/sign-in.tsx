@@ -1,7 +1,7 @@
 import { signal } from "@preact/signals";
 import { listProviders, signInAt, signInWithToken, takeSignInError } from "../api/access.ts";
+import { ActionError } from "../parts/action-error.tsx";
 import { Form } from "../parts/form.tsx";
-import { ActionError } from "../parts/refused.tsx";
 import { useResource } from "./resource.ts";
 
 /** The error of the last sign-in attempt, including one that redirected to an identity provider. */

@@ -1,6 +1,6 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { ActionError } from "./refused.tsx";
+import { ActionError } from "./action-error.tsx";
 
 interface FormProps {
   readonly class?: string;

@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import { isJson, splitList, splitObject } from "#base/json-text";
 import { copyText } from "../frame/copy.ts";
-import { toggle } from "../frame/flip.ts";
+import { toggle } from "../frame/toggle.ts";
 import { escapeInvisible, formatBytes } from "../model/format.ts";
 import type { Payload } from "../model/step.ts";
 

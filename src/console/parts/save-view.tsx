@@ -3,7 +3,7 @@ import { ApiRefusal } from "../api/client.ts";
 import { saveView } from "../api/views.ts";
 import { copyText } from "../frame/copy.ts";
 import { useShortcuts } from "../frame/keys.ts";
-import { currentView, linkTo } from "../frame/place.ts";
+import { currentView, linkTo } from "../frame/router.ts";
 import { escapeInvisible } from "../model/format.ts";
 import { Form } from "./form.tsx";
 

@@ -2,7 +2,7 @@ import { useEffect, useRef } from "preact/hooks";
 import type { SentencePart } from "#core/api-types/views";
 import { NO_RESPONSE_MESSAGE } from "../api/client.ts";
 import { unreachableSince } from "../frame/connection.ts";
-import { linkTo } from "../frame/place.ts";
+import { linkTo } from "../frame/router.ts";
 import { formatAge, oneLine, shortenIds } from "../model/format.ts";
 import type { Sentence } from "../model/sentence.ts";
 import { now } from "./time.tsx";

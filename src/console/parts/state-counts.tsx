@@ -1,8 +1,8 @@
 import type { StateCounts } from "#core/api-types/lists";
 import { STATES } from "#core/filter-words/index";
-import { linkTo } from "../frame/place.ts";
+import { linkTo } from "../frame/router.ts";
 import { formatCount } from "../model/format.ts";
-import { StateIcon } from "./mark.tsx";
+import { StateIcon } from "./state-icon.tsx";
 
 interface StateCountListProps {
   readonly counts: StateCounts;

@@ -1,5 +1,5 @@
 /** The replies of `/stet/access`: tokens, sign-in and certificates. */
-import type { AccessRights, Role, TokenRestrictions } from "#core/model/role-names";
+import type { AccessRights, Role, TokenRestrictions } from "#core/model/security/role-names";
 
 export interface TokenLimits extends TokenRestrictions {
   /** The request rate, such as `100/s`. */

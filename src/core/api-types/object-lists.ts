@@ -1,7 +1,7 @@
 /**
  * Requests and responses for listing objects, shared by handlers, clients, the CLI and the console.
  */
-import type { IndexValue } from "#core/model/object-settings";
+import type { IndexValue } from "#core/model/services/object-settings";
 
 /** A condition on one field. A range matches only values of the same type as its bounds. */
 export interface ObjectFilter {

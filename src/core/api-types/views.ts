@@ -26,7 +26,7 @@
 import type { State } from "#core/filter-words/index";
 import type { StepKind } from "#core/journal/step-kinds";
 import type { ObjectExpiry } from "./expiry.ts";
-import type { HoldKind, LimitQueuePosition, SlotHolder } from "./limits.ts";
+import type { HoldKind, LimitQueuePosition, SlotHolder } from "./limit-usage.ts";
 import type { UsualRun } from "./lists.ts";
 
 /** A part of a sentence. Concatenating the `text` of all parts gives the sentence. */

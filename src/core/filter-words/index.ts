@@ -14,13 +14,13 @@ export type {
 } from "./filter.ts";
 export { isPayloadField, SORTS, TEXT_FIELDS } from "./filter.ts";
 export { findText } from "./find-text.ts";
-export { type ParsedFilter, parseFilter } from "./parse-filter.ts";
-export { printWord } from "./print-word.ts";
 export type {
   IndexQuery,
   InvocationGroupsQuery,
   InvocationIdsQuery,
   InvocationListQuery,
   UsualRunQuery,
-} from "./question.ts";
+} from "./index-query.ts";
+export { type ParsedFilter, parseFilter } from "./parse-filter.ts";
+export { printWord } from "./print-word.ts";
 export { ENDED, STATE_WORDS, STATES, type State, UNFINISHED } from "./states.ts";

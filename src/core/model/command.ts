@@ -1,9 +1,9 @@
 import type { InvocationResult } from "./failure.ts";
-import type { CallFlow, Units } from "./flow.ts";
-import type { InvocationId } from "./ids.ts";
+import type { CallFlow, Units } from "./flow/flow.ts";
+import type { InvocationId } from "./ids/id-types.ts";
 import type { HandlerType, InvocationTarget } from "./invocation-target.ts";
-import type { Header } from "./journal-entry.ts";
-import type { BuiltInRequest } from "./stream-action.ts";
+import type { Header } from "./journal/journal-entry.ts";
+import type { BuiltInRequest } from "./streams/stream-action.ts";
 
 /** The retention of a completed invocation, fixed at admission from the latest schema. */
 export interface Retention {

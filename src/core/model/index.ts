@@ -4,12 +4,6 @@
  * The code is pure: no I/O, no clock, no randomness. It is independent of storage and transport.
  */
 
-export { ABOUT_METADATA, type AboutPath, parseAboutFields } from "./about-fields.ts";
-export type { AttemptEvent, AttemptFailure, EndOptions } from "./attempt-event.ts";
-export { errorFingerprint } from "./attempt-event.ts";
-export type { AwakeableId } from "./awakeable-id.ts";
-export { formatAwakeableId, parseAwakeableId } from "./awakeable-id.ts";
-export { encodeBase62 } from "./base62.ts";
 export type {
   InvocationRequest,
   InvokedBy,
@@ -24,21 +18,13 @@ export type {
   SignalId,
 } from "./command.ts";
 export { canWriteState, isSourceRecord } from "./command.ts";
-export { ContentCaches, type IsScopeKeyDestroyed } from "./content-caches.ts";
-export { DIAL_IN_NAME_RULE, isDialInName } from "./dial-in-name.ts";
-export type { ContentOwner } from "./encrypted-form.ts";
-export {
-  ENCRYPTED_BYTES_MIN,
-  ENCRYPTED_KINDS,
-  ENCRYPTED_MARK_BYTES,
-  ENCRYPTED_TEXT,
-  encryptedKindOf,
-  isEncryptedText,
-  markEncrypted,
-  packParts,
-  splitDueTime,
-  unpackParts,
-} from "./encrypted-form.ts";
+export { encodeBase62 } from "./encoding/base62.ts";
+export { formatTime } from "./encoding/format-time.ts";
+export { searchedText } from "./encoding/payload-text.ts";
+export { sha256 } from "./encoding/sha256.ts";
+export { shortenText } from "./encoding/shorten-text.ts";
+export { compareBytes, stateVersion } from "./encoding/state-version.ts";
+export { xxh3 } from "./encoding/xxh3.ts";
 export type { Failure, InvocationResult } from "./failure.ts";
 export {
   CANCELED,
@@ -50,17 +36,6 @@ export {
   WORKFLOW_ALREADY_INVOKED,
 } from "./failure.ts";
 export { formatFailureCode } from "./failure-code.ts";
-export {
-  clampFailureCode,
-  failureSize,
-  readFailure,
-  readStringPair,
-  readValue,
-  valueSize,
-  writeFailure,
-  writeStringPair,
-  writeValue,
-} from "./failure-codec.ts";
 export {
   ANY_CONCURRENCY,
   type AttemptFailureReport,
@@ -78,18 +53,15 @@ export {
   UNREADABLE_COST,
   type Units,
   type ZoneOffset,
-} from "./flow.ts";
-export type { FlowChanges, FlowField, FlowSettings } from "./flow-settings.ts";
+} from "./flow/flow.ts";
+export type { FlowChanges, FlowField, FlowSettings } from "./flow/flow-settings.ts";
 export {
   changeFlowSettings,
   checkFlowSettings,
   FLOW_FIELDS,
   FlowSettingError,
   readFlowSettings,
-} from "./flow-settings.ts";
-export { formatTime } from "./format-time.ts";
-export { type Combinator, type Future, flattenFuture } from "./future.ts";
-export { futureJson } from "./future-json.ts";
+} from "./flow/flow-settings.ts";
 export {
   BATCH_BYTES_MAX,
   bucketOfGroup,
@@ -103,9 +75,12 @@ export {
   RECORD_ORDER,
   SINGLETON_MODES,
   type SourceRecordPosition,
-} from "./group.ts";
-export type { IfContents } from "./has-contents.ts";
-export type { DeploymentId, InvocationId } from "./ids.ts";
+} from "./flow/group.ts";
+export { parseRate, printRate } from "./flow/rate-text.ts";
+export type { PartialRuleLimits, RuleLimits } from "./flow/rule-limits.ts";
+export type { AwakeableId } from "./ids/awakeable-id.ts";
+export { formatAwakeableId, parseAwakeableId } from "./ids/awakeable-id.ts";
+export type { DeploymentId, InvocationId } from "./ids/id-types.ts";
 export {
   INVOCATION_ID_BYTES,
   invocationIdFromBytes,
@@ -117,8 +92,35 @@ export {
   partitionKeyOf,
   withUuid,
   writeInvocationId,
-} from "./invocation-id.ts";
-export { deriveInvocationId, mintInvocationId } from "./invocation-id-derivation.ts";
+} from "./ids/invocation-id.ts";
+export { deriveInvocationId, mintInvocationId } from "./ids/invocation-id-derivation.ts";
+export {
+  keyedPartitionKey,
+  keyInBucket,
+  SERVICE_BUCKET_COUNT,
+  scopePartitionKey,
+  serviceBucketOf,
+  servicePartitionKey,
+  writeKeyPartition,
+} from "./ids/partition-key.ts";
+export type { QueuedInvocation } from "./ids/queue-id.ts";
+export {
+  lockNameOf,
+  QUEUE_ID_PARTS,
+  queueIdOf,
+  queueNumberIn,
+  queueNumberOf,
+} from "./ids/queue-id.ts";
+export type { Uint64Halves } from "./ids/random-seed.ts";
+export { randomSeedOf } from "./ids/random-seed.ts";
+export {
+  deploymentIdFromUlid,
+  formatResourceId,
+  parseDeploymentId,
+  parseResourceId,
+} from "./ids/resource-id.ts";
+export { findScopeNameProblem } from "./ids/scope-name.ts";
+export { formatUlid, ULID_RANDOM_BYTES, ulidFromParts } from "./ids/ulid.ts";
 export type {
   CompletedStatus,
   DeploymentPin,
@@ -143,6 +145,21 @@ export {
   isWorkflowRun,
   splitInstance,
 } from "./invocation-target.ts";
+export type { AttemptEvent, AttemptFailure, EndOptions } from "./journal/attempt-event.ts";
+export { errorFingerprint } from "./journal/attempt-event.ts";
+export {
+  clampFailureCode,
+  failureSize,
+  readFailure,
+  readStringPair,
+  readValue,
+  valueSize,
+  writeFailure,
+  writeStringPair,
+  writeValue,
+} from "./journal/failure-codec.ts";
+export { type Combinator, type Future, flattenFuture } from "./journal/future.ts";
+export { futureJson } from "./journal/future-json.ts";
 export {
   completionIdsOfCommand,
   decodeEagerState,
@@ -153,20 +170,9 @@ export {
   encodeInput,
   nameOfCommand,
   resultCompletionOf,
-} from "./journal-codec.ts";
-export type { Header, JournalEntry } from "./journal-entry.ts";
-export { isNotificationType } from "./journal-entry.ts";
-export { isDeeperThan } from "./json-depth.ts";
-export { divideList, joinLists } from "./json-lists.ts";
-export type {
-  Manifest,
-  ManifestHandler,
-  ManifestInput,
-  ManifestOptions,
-  ManifestOutput,
-  ManifestRetryPolicy,
-  ManifestService,
-} from "./manifest.ts";
+} from "./journal/journal-codec.ts";
+export type { Header, JournalEntry } from "./journal/journal-entry.ts";
+export { isNotificationType } from "./journal/journal-entry.ts";
 export {
   CANCEL_SIGNAL,
   COMMAND_TYPES,
@@ -176,13 +182,16 @@ export {
   GROUP_RESULT,
   NOTIFICATION_TYPES,
   SCHEDULE_RESULT,
-} from "./message-type.ts";
+} from "./journal/message-type.ts";
 export {
   decodeNotification,
   encodeCompletion,
   encodeSignal,
   peekNotification,
-} from "./notification-codec.ts";
+} from "./journal/notification-codec.ts";
+export { ABOUT_METADATA, type AboutPath, parseAboutFields } from "./json/about-fields.ts";
+export { isDeeperThan } from "./json/json-depth.ts";
+export { divideList, joinLists } from "./json/json-lists.ts";
 export type { EndNotice } from "./outgoing-event.ts";
 export {
   contentScopeOf,
@@ -194,34 +203,6 @@ export {
   isEventService,
   RESPONSE_METADATA,
 } from "./outgoing-event.ts";
-export {
-  keyedPartitionKey,
-  keyInBucket,
-  SERVICE_BUCKET_COUNT,
-  scopePartitionKey,
-  serviceBucketOf,
-  servicePartitionKey,
-  writeKeyPartition,
-} from "./partition-key.ts";
-export { searchedText } from "./payload-text.ts";
-export type { QueuedInvocation } from "./queue-id.ts";
-export {
-  lockNameOf,
-  QUEUE_ID_PARTS,
-  queueIdOf,
-  queueNumberIn,
-  queueNumberOf,
-} from "./queue-id.ts";
-export type { Uint64Halves } from "./random-seed.ts";
-export { randomSeedOf } from "./random-seed.ts";
-export { parseRate, printRate } from "./rate-text.ts";
-export {
-  deploymentIdFromUlid,
-  formatResourceId,
-  parseDeploymentId,
-  parseResourceId,
-} from "./resource-id.ts";
-export type { PartialRuleLimits, RuleLimits } from "./rule-limits.ts";
 export type {
   FiringCause,
   MissedTimes,
@@ -256,19 +237,40 @@ export {
   wakeTimeOf,
   withDueMember,
 } from "./schedule.ts";
-export { findScopeNameProblem } from "./scope-name.ts";
+export { ContentCaches, type IsScopeKeyDestroyed } from "./security/content-caches.ts";
+export type { ContentOwner } from "./security/encrypted-form.ts";
+export {
+  ENCRYPTED_BYTES_MIN,
+  ENCRYPTED_KINDS,
+  ENCRYPTED_MARK_BYTES,
+  ENCRYPTED_TEXT,
+  encryptedKindOf,
+  isEncryptedText,
+  markEncrypted,
+  packParts,
+  splitDueTime,
+  unpackParts,
+} from "./security/encrypted-form.ts";
+export type { IfContents } from "./security/has-contents.ts";
+export { hideSignedTokens, SIGNED_TOKEN_PREFIX } from "./security/signed-token.ts";
+export { DIAL_IN_NAME_RULE, isDialInName } from "./services/dial-in-name.ts";
+export type {
+  Manifest,
+  ManifestHandler,
+  ManifestInput,
+  ManifestOptions,
+  ManifestOutput,
+  ManifestRetryPolicy,
+  ManifestService,
+} from "./services/manifest.ts";
 export type {
   ConfiguredOptions,
   OptionMaxima,
   PartialServiceOptions,
   ServiceOptions,
   SettingValue,
-} from "./service-settings.ts";
-export { mapSettings, SERVICE_SETTINGS } from "./service-settings.ts";
-export { sha256 } from "./sha256.ts";
-export { shortenText } from "./shorten-text.ts";
-export { hideSignedTokens, SIGNED_TOKEN_PREFIX } from "./signed-token.ts";
-export { compareBytes, stateVersion } from "./state-version.ts";
+} from "./services/service-settings.ts";
+export { mapSettings, SERVICE_SETTINGS } from "./services/service-settings.ts";
 export {
   FIRST_OFFSET,
   findAddressProblem,
@@ -284,7 +286,7 @@ export {
   type StreamOffset,
   streamIdOf,
   streamPathOf,
-} from "./stream.ts";
+} from "./streams/stream.ts";
 export {
   type AddressedWrite,
   type AttachedStream,
@@ -300,7 +302,7 @@ export {
   type StreamSuccess,
   type StreamWrite,
   streamBytesOf,
-} from "./stream-action.ts";
+} from "./streams/stream-action.ts";
 export {
   concatBytes,
   isJsonStream,
@@ -310,7 +312,7 @@ export {
   readJsonMessages,
   resetMessage,
   type StreamMessages,
-} from "./stream-messages.ts";
+} from "./streams/stream-messages.ts";
 export type { SpanReference } from "./trace-context.ts";
 export {
   formatTraceContext,
@@ -321,5 +323,3 @@ export {
   traceIdIn,
   traceParentIn,
 } from "./trace-context.ts";
-export { formatUlid, ULID_RANDOM_BYTES, ulidFromParts } from "./ulid.ts";
-export { xxh3 } from "./xxh3.ts";

@@ -1,12 +1,12 @@
 import type { InvokedBy, Retention } from "./command.ts";
 import type { InvocationResult } from "./failure.ts";
-import type { CallFlow } from "./flow.ts";
-import type { Future } from "./future.ts";
-import type { GroupMembership } from "./group.ts";
-import type { DeploymentId, InvocationId } from "./ids.ts";
+import type { CallFlow } from "./flow/flow.ts";
+import type { GroupMembership } from "./flow/group.ts";
+import type { DeploymentId, InvocationId } from "./ids/id-types.ts";
+import type { Uint64Halves } from "./ids/random-seed.ts";
 import type { InvocationTarget } from "./invocation-target.ts";
-import type { Uint64Halves } from "./random-seed.ts";
-import type { AttachedStream } from "./stream-action.ts";
+import type { Future } from "./journal/future.ts";
+import type { AttachedStream } from "./streams/stream-action.ts";
 
 /**
  * The stored status of an invocation. An invocation without a row has the status `free`.

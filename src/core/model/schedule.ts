@@ -1,14 +1,14 @@
 import type { Retention } from "./command.ts";
-import { type DueTime, encryptedKindOf, withDueTime } from "./encrypted-form.ts";
-import type { CallFlow } from "./flow.ts";
-import { formatTime } from "./format-time.ts";
-import type { InvocationId } from "./ids.ts";
-import { invocationIdFromParts } from "./invocation-id.ts";
-import { deriveInvocationId } from "./invocation-id-derivation.ts";
+import { formatTime } from "./encoding/format-time.ts";
+import { sha256 } from "./encoding/sha256.ts";
+import type { CallFlow } from "./flow/flow.ts";
+import type { InvocationId } from "./ids/id-types.ts";
+import { invocationIdFromParts } from "./ids/invocation-id.ts";
+import { deriveInvocationId } from "./ids/invocation-id-derivation.ts";
+import { writeKeyPartition } from "./ids/partition-key.ts";
 import type { InvocationTarget } from "./invocation-target.ts";
-import type { Header } from "./journal-entry.ts";
-import { writeKeyPartition } from "./partition-key.ts";
-import { sha256 } from "./sha256.ts";
+import type { Header } from "./journal/journal-entry.ts";
+import { type DueTime, encryptedKindOf, withDueTime } from "./security/encrypted-form.ts";
 
 /** The times at which a schedule is due. All times are milliseconds since the Unix epoch. */
 export type ScheduleTiming =

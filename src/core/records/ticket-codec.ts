@@ -15,8 +15,8 @@ import {
   word,
 } from "#base/wire-codec";
 import type { AttemptFailureReport, BackOffError } from "#core/model/index";
-import type { BackOff } from "#core/state-machine/flow-control/home/back-off";
-import type { BudgetUse, Meter, RateUse } from "#core/state-machine/flow-control/home/meter";
+import type { BackOff } from "#core/state-machine/flow-control/coordinator/back-off";
+import type { BudgetUse, Meter, RateUse } from "#core/state-machine/flow-control/coordinator/meter";
 import type {
   CoordinatorTicket,
   FairQueueNode,

@@ -25,7 +25,7 @@ import {
   readPositive,
   readText,
   readTextMap,
-} from "./json-shape.ts";
+} from "./json-object-reader.ts";
 import { PROTOCOL_VERSION_MAX, PROTOCOL_VERSION_MIN } from "./protocol-version.ts";
 
 const MANIFEST_TYPES = [1, 2, 3, 4, 5].map(

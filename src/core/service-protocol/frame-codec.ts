@@ -2,8 +2,8 @@
  * Frames of the service protocol: type, flags and length in eight bytes, then the body.
  */
 
-import { pooledBytes } from "#base/brief-bytes";
 import { copyBytes } from "#base/copy-bytes";
+import { pooledBytes } from "#base/pooled-bytes";
 import type { JournalEntry } from "#core/model/index";
 
 export const FRAME_HEADER_BYTES = 8;

@@ -1,6 +1,7 @@
 /** Wire form of the Start message. It is hand-written for speed, since every attempt sends one. */
-import { pooledBytes } from "#base/brief-bytes";
+
 import { ByteWriter, lengthDelimitedSize, varint64Size, varintSize } from "#base/byte-writer";
+import { pooledBytes } from "#base/pooled-bytes";
 import { utf8Length } from "#base/utf8";
 import type { Uint64Halves } from "#core/model/index";
 import { CONTROL_TYPES } from "./control-type.ts";

@@ -27,7 +27,7 @@ import { applyUpdateRules } from "./commands/update-rules.ts";
 import type { Effect } from "./effect.ts";
 import { eventIdsIn } from "./event-rules.ts";
 import { applyReviewClaims } from "./flow-control/claim-review.ts";
-import { applyWakeLimits } from "./flow-control/home/limit-home.ts";
+import { applyWakeLimits } from "./flow-control/coordinator/limit-coordinator.ts";
 import { applyRepeatTickets } from "./flow-control/repair.ts";
 import { keepsLineages } from "./lineage.ts";
 import type { OutboxMessage } from "./outbox-message.ts";

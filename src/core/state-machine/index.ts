@@ -58,10 +58,10 @@ export type { Effect, JournalEvent } from "./effect.ts";
 export { compareCodePoints } from "./entries/state.ts";
 export type { EventRule } from "./event-rules.ts";
 export { eventRulesOf, sendsResultOf } from "./event-rules.ts";
-export { findExcessiveCost } from "./flow-control/home/refusals.ts";
+export { findExcessiveCost } from "./flow-control/coordinator/refusals.ts";
 export { LimitQueue } from "./flow-control/limit-queue.ts";
-export { isTargetLimited, limitPaths, matchingRule } from "./flow-control/limits.ts";
 export { pauseOf, QUEUE_MARK } from "./flow-control/paused-queues.ts";
+export { isTargetLimited, limitPaths, matchingRule } from "./flow-control/slots-and-rules.ts";
 export {
   type HeldSlots,
   type InvocationWait,

@@ -5,7 +5,7 @@ import type { KnownNode } from "#runtime/invoker/index";
 import type { LinkOptions } from "./link-options.ts";
 import type { LocalHandlers } from "./local-handlers.ts";
 import { NodeLink } from "./node-link.ts";
-import { type NodeRoute, routeToAdvertised } from "./node-way.ts";
+import { type NodeRoute, routeToAdvertised } from "./node-route.ts";
 
 /**
  * The reason for a link:

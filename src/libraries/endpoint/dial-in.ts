@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ClusterLinks } from "./cluster-links.ts";
 import type { LinkOptions } from "./link-options.ts";
 import type { LocalHandlers } from "./local-handlers.ts";
-import { resolveRoutes } from "./node-way.ts";
+import { resolveRoutes } from "./node-route.ts";
 
 export interface DialInOptions extends LinkOptions {
   readonly handlers: LocalHandlers;

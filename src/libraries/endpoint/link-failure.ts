@@ -1,5 +1,5 @@
 import { status } from "@grpc/grpc-js";
-import type { NodeRoute } from "./node-way.ts";
+import type { NodeRoute } from "./node-route.ts";
 
 /** Explains to the user why a node cannot be reached, or does not accept the handlers. */
 export function describeFailure(code: status, details: string, { tlsHost }: NodeRoute): string {

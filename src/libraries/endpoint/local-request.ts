@@ -8,10 +8,10 @@ import {
   type Transport,
   toHeaders,
 } from "#runtime/invoker/index";
-import type { ResponseSender } from "./answer-sender.ts";
 import type { LinkOptions } from "./link-options.ts";
 import type { LocalHandlers } from "./local-handlers.ts";
 import type { DialInStream } from "./offered-streams.ts";
+import type { ResponseSender } from "./response-sender.ts";
 
 /** Forwards one request of a node to the local handlers. */
 export class LocalRequest {

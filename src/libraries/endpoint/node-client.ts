@@ -1,7 +1,7 @@
 /** Creates gRPC clients for a node, with TLS or through a proxy as its route requires. */
 import { createSecureContext } from "node:tls";
 import { type ChannelCredentials, type ChannelOptions, Client, credentials } from "@grpc/grpc-js";
-import type { NodeRoute } from "./node-way.ts";
+import type { NodeRoute } from "./node-route.ts";
 
 /** The backoff between attempts to reconnect to a node. */
 export const RECONNECT_BACKOFF = { firstMs: 100, maxMs: 5_000 };

@@ -6,15 +6,15 @@ import { sleep } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
 import { loadMessages } from "#core/messages/message";
 import { type KnownNodes, knownNodesMessage } from "#runtime/invoker/index";
-import { ResponseSender } from "./answer-sender.ts";
 import { describeFailure } from "./link-failure.ts";
 import type { LinkOptions } from "./link-options.ts";
 import type { LocalHandlers } from "./local-handlers.ts";
 import { LocalRequest } from "./local-request.ts";
 import { createClient, RECONNECT_BACKOFF } from "./node-client.ts";
-import type { NodeRoute } from "./node-way.ts";
+import type { NodeRoute } from "./node-route.ts";
 import { OfferedStreams } from "./offered-streams.ts";
 import { PieceOpener } from "./piece-opener.ts";
+import { ResponseSender } from "./response-sender.ts";
 
 const PATH = "/stet.deployment.v1.DialIn/Follow";
 /** A server that accepts the connection and sends nothing for this long is not a working node. */

@@ -4,7 +4,7 @@ import { sleep } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
 import { partMessage } from "#runtime/invoker/index";
 import { createClient } from "./node-client.ts";
-import type { NodeRoute } from "./node-way.ts";
+import type { NodeRoute } from "./node-route.ts";
 import type { DialInStream } from "./offered-streams.ts";
 
 /** A request that carries one piece of a response, and that the stream's node has accepted. */

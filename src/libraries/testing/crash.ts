@@ -1,5 +1,5 @@
-import { ResponseGate } from "./answer-gate.ts";
 import type { Fate, HandlerMessage, TimeControl } from "./api.ts";
+import { ResponseGate } from "./response-gate.ts";
 
 /**
  * A point at which to interrupt a handler: one of its messages, as recorded in a run without

@@ -1,9 +1,9 @@
 import { errorMessage } from "#base/error-message";
 import { systemRandom } from "#cluster";
-import { ResponseGate, withGate } from "./answer-gate.ts";
 import type { Fate, Fates, HandlerMessage, TestServerOptions } from "./api.ts";
 import { Crash, type CrashPoint } from "./crash.ts";
 import { describeMismatch, type Mismatch } from "./describe-mismatch.ts";
+import { ResponseGate, withGate } from "./response-gate.ts";
 import { stayAwake } from "./stay-awake.ts";
 import { TestServer } from "./test-server.ts";
 

@@ -7,9 +7,9 @@ import { loadConfiguration, type StetConfiguration } from "#platform/config/inde
 import { ConditionRegistry, createLogger, createMetrics } from "#platform/telemetry/index";
 import { VERSION } from "#platform/version";
 import type { createTransport } from "#runtime/invoker/index";
-import type { ResponseGate } from "./answer-gate.ts";
 import type { TestPortNumbers, TestSettings } from "./api.ts";
 import { MemoryDisk, memoryFiles } from "./memory-disk.ts";
+import type { ResponseGate } from "./response-gate.ts";
 import { TestPorts } from "./test-ports.ts";
 import type { TestTime } from "./test-time.ts";
 

@@ -4,8 +4,8 @@ import type { NodePorts } from "#node/world";
 import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";
 import { urlOf } from "#platform/listener/port";
-import type { ResponseGate } from "./answer-gate.ts";
 import type { TestPortNumbers } from "./api.ts";
+import type { ResponseGate } from "./response-gate.ts";
 
 const LISTEN_OPTIONS = { host: "127.0.0.1", isBackground: true } as const;
 

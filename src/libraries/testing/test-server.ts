@@ -6,10 +6,9 @@ import type {
 } from "@restatedev/restate-sdk";
 import type { Ingress, IngressClient } from "@restatedev/restate-sdk-clients";
 import { printReports, type ServiceList, type ServiceReport } from "#core/api-types/registry";
-import { findScopeNameProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { createTransport } from "#runtime/invoker/index";
 import { createScanner } from "#runtime/partition/index";
-import { gateOf } from "./answer-gate.ts";
 import type {
   ContainerSetup,
   IndexedObject,
@@ -27,6 +26,7 @@ import { HangDetector } from "./hangs.ts";
 import { withTransportHooks } from "./interrupted-transport.ts";
 import { readObjects } from "./listed-objects.ts";
 import { connectToOwnServices } from "./own-services.ts";
+import { gateOf } from "./response-gate.ts";
 import { RestateContainer } from "./restate-container.ts";
 import { CLIENTS, findClients, findSdks } from "./sdk-copies.ts";
 import { shiftTimes } from "./shifted-times.ts";

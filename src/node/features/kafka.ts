@@ -4,7 +4,7 @@
  */
 import { systemScheduler } from "#async/timers";
 import { systemClock } from "#cluster";
-import type { ProducerPool } from "#connectors/kafka/client/sender";
+import type { ProducerPool } from "#connectors/kafka/client/producer-pool";
 import { KafkaClusters, type KafkaSender } from "#connectors/kafka/index";
 import type { SourceKind } from "#connectors/subscriptions/source";
 import { outboundOptions } from "#platform/config/outbound-options";
@@ -45,7 +45,7 @@ export async function openKafka(parts: NodeParts) {
   const send: KafkaSender["send"] = async (name, topic, messages) => {
     await knows(name);
     const target = clusters.require(name);
-    loaded ??= import("#connectors/kafka/client/sender").then(
+    loaded ??= import("#connectors/kafka/client/producer-pool").then(
       async ({ ProducerPool }) => new ProducerPool(await outbound()),
     );
     await (await loaded).send(target, topic, messages);

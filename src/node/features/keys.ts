@@ -12,7 +12,7 @@ import type { Feature, NodeParts } from "../feature.ts";
 import { measuredMetadata } from "../metrics/metrics.ts";
 import type { NodeOptions } from "../options.ts";
 
-/** Repeated from `security/encryption/key-book.ts`, which loads only with a master key. */
+/** Repeated from `security/encryption/key-document.ts`, which loads only with a master key. */
 const KEY_DOCUMENT_NAME = "schema/keys";
 
 const RENEW_MS = 2_000;

@@ -1,5 +1,5 @@
 import { sleep } from "#async/sleep";
-import { LINK_QUERY, type LinkRequest } from "#runtime/partition/inspection/link-question";
+import { LINK_QUERY, type LinkRequest } from "#runtime/partition/inspection/link-query";
 import type { StreamService } from "#runtime/streams/stream-service";
 import type { NodeParts } from "../feature.ts";
 

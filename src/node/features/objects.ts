@@ -1,5 +1,5 @@
 import { ServerError } from "#core/errors/index";
-import type { IndexField } from "#core/model/object-settings";
+import type { IndexField } from "#core/model/services/object-settings";
 import { allows } from "#core/records/formats";
 import { handlerLists } from "#runtime/objects/handler-lists";
 import { LIST_INSPECTOR, listInspector } from "#runtime/objects/list-inspector";

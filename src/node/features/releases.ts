@@ -8,7 +8,7 @@ import {
   needsController,
   ReleaseController,
   type ReleaseCounts,
-} from "#runtime/releases/release-keeper";
+} from "#runtime/releases/release-controller";
 import type { ReleaseCohort } from "#runtime/releases/tally";
 import { isRunning, type Release, releaseNameOf } from "#runtime/schema/release";
 import { type AnnouncingParts, announceRelease } from "../announce-release.ts";

@@ -1,7 +1,7 @@
 /** Connects flow control to the metrics and the log of the node. */
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
-import type { RuleUse } from "#core/api-types/limits";
+import type { RuleUse } from "#core/api-types/limit-usage";
 import type { Metrics } from "#platform/telemetry/index";
 import type { GroupUse, PartitionMetrics } from "#runtime/partition/index";
 

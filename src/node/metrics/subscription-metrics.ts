@@ -2,7 +2,7 @@
 import type {
   RunningSubscription,
   RunningSubscriptionOptions,
-} from "#connectors/subscriptions/reading";
+} from "#connectors/subscriptions/running-subscription";
 import type { StreamStatus, Subscription } from "#connectors/subscriptions/source";
 import type { Metrics } from "#platform/telemetry/index";
 

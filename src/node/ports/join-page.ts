@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { ServerError } from "#core/errors/index";
-import { enqueueBody, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-turns";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import { enqueueBody, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-throttle";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { HttpRequest, HttpResponse } from "#platform/listener/http-server";
 import type { NodePortsOptions } from "../world.ts";
 

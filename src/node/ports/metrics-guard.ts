@@ -1,5 +1,5 @@
 import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { HttpRequest } from "#platform/listener/http-server";
 import type { Authorizer } from "#security/auth/authorizer";
 import { NODE_PAGES } from "#security/permissions/node-pages";

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import type { Operation } from "#base/operation";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import { type HttpRequest, type HttpResponse, HttpServer } from "#platform/listener/http-server";
 import { REVISION, VERSION } from "#platform/version";
 import { NODE_PAGES } from "#security/permissions/node-pages";

@@ -8,7 +8,7 @@ import { HttpServer } from "#platform/listener/http-server";
 import { unread } from "#platform/listener/http2-connection";
 import { Listener } from "#platform/listener/listener";
 import { type Listenable, Port, type SocketFolder } from "#platform/listener/port";
-import { StartupServer } from "#platform/listener/waiting-room";
+import { StartupServer } from "#platform/listener/startup-server";
 import type { NodePorts, NodePortsOptions } from "../world.ts";
 import { createNodeEndpoint } from "./node-endpoint.ts";
 import { linkSecurity, offersHttp2Only, portTls } from "./port-tls.ts";

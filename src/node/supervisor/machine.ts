@@ -6,8 +6,8 @@ import { ClusterError } from "#base/cluster-error";
 import type { Logger } from "#base/logger";
 import type { StetConfiguration } from "#platform/config/index";
 import { findPort } from "./find-port.ts";
-import { NodeCountChange } from "./node-change.ts";
 import { NodeCountFile, type NodeCounts } from "./node-count.ts";
+import { NodeCountChange } from "./node-count-change.ts";
 import { type WorkerAssignment, workerFolderOf, workerNameOf } from "./worker.ts";
 import { WorkerProcess } from "./worker-process.ts";
 

@@ -3,14 +3,15 @@
  * they expire), service endpoints and request signatures. The object stores of Google and Azure use
  * the same code to fetch and cache their tokens.
  */
+
+export type { AwsEnvironment, AwsHost } from "./aws-host.ts";
+export { readTextFile } from "./aws-host.ts";
 export {
   type CredentialServiceRequest,
   callCredentialService,
   isTemporaryStatus,
   serviceUrl,
-} from "./ask-service.ts";
-export type { AwsEnvironment, AwsHost } from "./aws-host.ts";
-export { readTextFile } from "./aws-host.ts";
+} from "./credential-service.ts";
 export { CredentialCache, type CredentialProvider, CredentialsError } from "./credentials.ts";
 export { endpointOf } from "./endpoints.ts";
 export { findCredentials, findRegion } from "./find-credentials.ts";

@@ -1,11 +1,12 @@
 /** The role of the container (ECS, EKS Pod Identity) or of the instance (EC2) that a node is in. */
+
+import type { AwsEnvironment, AwsHost } from "./aws-host.ts";
 import {
   type CredentialServiceRequest,
   callCredentialService,
   isTemporaryStatus,
   serviceUrl,
-} from "./ask-service.ts";
-import type { AwsEnvironment, AwsHost } from "./aws-host.ts";
+} from "./credential-service.ts";
 import { type CredentialSource, CredentialsError, parseCredentialsJson } from "./credentials.ts";
 
 const ECS_ADDRESS = "http://169.254.170.2";

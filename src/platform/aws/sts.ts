@@ -1,7 +1,7 @@
 /** Temporary credentials of a role, from the AWS Security Token Service. */
 import { hash } from "node:crypto";
-import { callCredentialService, isTemporaryStatus, serviceUrl } from "./ask-service.ts";
 import type { AwsHost } from "./aws-host.ts";
+import { callCredentialService, isTemporaryStatus, serviceUrl } from "./credential-service.ts";
 import { CredentialsError, type IssuedCredentials, readIssuedCredentials } from "./credentials.ts";
 import { endpointOf } from "./endpoints.ts";
 import { type Credentials, encodeQuery, signRequest } from "./sign-request.ts";

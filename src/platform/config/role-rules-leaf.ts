@@ -5,7 +5,7 @@ import {
   ROLE_NAMES,
   type Role,
   type RoleRules,
-} from "#core/model/role-names";
+} from "#core/model/security/role-names";
 import { choice, leaf, type SettingCodec } from "./leaf.ts";
 import { ValueError } from "./value-error.ts";
 

@@ -1,5 +1,5 @@
-import type { RolesByName } from "#core/model/role-names";
-import { ROLE_NAMES } from "#core/model/role-names";
+import type { RolesByName } from "#core/model/security/role-names";
+import { ROLE_NAMES } from "#core/model/security/role-names";
 import { leaf } from "./leaf.ts";
 import { ValueError } from "./value-error.ts";
 

@@ -1,5 +1,5 @@
 import { isIPv6 } from "node:net";
-import { unmapIpv4 } from "./connection-facts.ts";
+import { unmapIpv4 } from "./connection-info.ts";
 
 /**
  * The 16-bit groups of an IPv6 network prefix (/64). One client often owns all addresses in such a

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { ConnectionInfo } from "./connection-facts.ts";
+import type { ConnectionInfo } from "./connection-info.ts";
 import type { IdleConnection } from "./idle-connection.ts";
 import type { IngressResponse } from "./server-exchange.ts";
 

@@ -6,7 +6,7 @@
 import { writeSync } from "node:fs";
 import type { Socket } from "node:net";
 import { Readable } from "node:stream";
-import { pooledBytes } from "#base/brief-bytes";
+import { pooledBytes } from "#base/pooled-bytes";
 
 interface Handle {
   readonly fd: number;

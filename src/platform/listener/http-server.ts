@@ -12,7 +12,7 @@ import {
   type ServerHttp2Session,
 } from "node:http2";
 import type { Socket } from "node:net";
-import type { ConnectionInfo } from "./connection-facts.ts";
+import type { ConnectionInfo } from "./connection-info.ts";
 import type { ConnectionAcceptor, PortServers } from "./connection-server.ts";
 import { HTTP2_SESSION_LIMITS, onSessionIdle, stopUpload, unread } from "./http2-connection.ts";
 import type { IdleConnection } from "./idle-connection.ts";

@@ -6,12 +6,12 @@ import {
   type ClientCertificate,
   type ConnectionInfo,
   readConnectionInfo,
-} from "./connection-facts.ts";
+} from "./connection-info.ts";
 import type { HttpProtocol, PortServers } from "./connection-server.ts";
 import { closeLongestIdle } from "./idle-connection.ts";
 import { areFilesShort, connectionsMaxOf } from "./open-files.ts";
 import { PORTS, type PortName } from "./ports.ts";
-import { StartupServer } from "./waiting-room.ts";
+import { StartupServer } from "./startup-server.ts";
 
 /** An address to listen on: a TCP address, or the path of a Unix socket. */
 export type ListenAddress =

@@ -1,4 +1,4 @@
-import type { ConnectionInfo } from "./connection-facts.ts";
+import type { ConnectionInfo } from "./connection-info.ts";
 import type { StreamedResponse } from "./streamed-response.ts";
 
 /** A complete response; the transport adds framing headers (`content-length`, `date`, …). */

@@ -1,9 +1,9 @@
 import { backupFamilies } from "./families/backups.ts";
 import { changeFeedFamilies } from "./families/change-feed.ts";
 import { eventFamilies } from "./families/events.ts";
+import { flowControlFamilies } from "./families/flow-control.ts";
 import { ingressFamilies } from "./families/ingress.ts";
 import { connectionFamilies, invokerFamilies } from "./families/invoker.ts";
-import { flowControlFamilies } from "./families/limits.ts";
 import { logFamilies, metadataFamilies, raftFamilies } from "./families/log.ts";
 import { nodeFamilies } from "./families/node.ts";
 import { partitionFamilies } from "./families/partition.ts";

@@ -9,8 +9,12 @@ import {
   type Template,
   type TemplateInput,
   type UnreadableField,
-} from "#core/model/call-template";
-import { type HandlerFlow, parsePriority, type UnitsTemplate } from "#core/model/flow-metadata";
+} from "#core/model/flow/call-template";
+import {
+  type HandlerFlow,
+  parsePriority,
+  type UnitsTemplate,
+} from "#core/model/flow/flow-metadata";
 import { type CallFlow, PRIORITY_HEADER, UNREADABLE_COST, type Units } from "#core/model/index";
 
 /**

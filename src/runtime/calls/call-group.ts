@@ -1,5 +1,5 @@
 /** Reads the group of a call. This must happen before its contents are encrypted. */
-import { readField, type Template, type TemplateInput } from "#core/model/call-template";
+import { readField, type Template, type TemplateInput } from "#core/model/flow/call-template";
 import {
   BATCH_BYTES_MAX,
   type CallGroup,
@@ -9,8 +9,8 @@ import {
   isWorkflowRun,
   NO_LIST_PROBLEM,
 } from "#core/model/index";
-import { countJsonItems } from "#core/model/json-scan";
-import { keysWithin, type TokenRestrictions } from "#security/permissions/limits";
+import { countJsonItems } from "#core/model/json/json-scan";
+import { keysWithin, type TokenRestrictions } from "#security/permissions/token-restrictions";
 import type { CallFlowResult, FlowSource, ReportUnreadable } from "./call-flow.ts";
 
 /** The parts of a call that decide which group it is in. */

@@ -2,8 +2,9 @@
  * The scope that a handler's command gets from its invocation. The journal keeps the command as the
  * handler wrote it, since SDKs compare it on replay.
  */
-import type { CallingHandler } from "#core/model/calling-handler";
+
 import { findAddressProblem, parseStreamAddress, type StreamAddress } from "#core/model/index";
+import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { AttachTarget, CallRequest } from "#core/service-protocol/index";
 import type { SchemaView } from "#runtime/schema/index";
 import { scopeRuleOf } from "#runtime/schema/scope-rule";

@@ -1,6 +1,6 @@
 /** Builds the call that a schedule makes for one due time, by the same rules as a client's call. */
 import { hasCode } from "#core/errors/index";
-import { findHeaderValue } from "#core/model/call-template";
+import { findHeaderValue } from "#core/model/flow/call-template";
 import {
   PRIORITY_HEADER,
   type ResolvedCallee,

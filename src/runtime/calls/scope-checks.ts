@@ -1,6 +1,7 @@
 /** Validates scopes and limit keys, which decide with which other calls a call shares capacity. */
+
+import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import type { ServiceType } from "#core/model/index";
-import { findScopeNameProblem } from "#core/model/scope-name";
 
 /** The flow control features that are enabled. */
 export interface FlowFeatures {

@@ -1,6 +1,6 @@
 import { fitsPattern } from "#base/fits-pattern";
 import { globOf, type SchemaView } from "#runtime/schema/index";
-import type { IsSharedLimit } from "#security/permissions/rule-limits";
+import type { IsSharedLimit } from "#security/permissions/rule-visibility";
 
 /**
  * Returns a test for whether a limit in some handler's metadata can begin with a given name. A

@@ -8,10 +8,10 @@ import type {
   InvocationTarget,
 } from "#core/model/index";
 import type { RetryPolicy } from "#runtime/schema/index";
-import type { AttemptStream } from "./attempt-stream.ts";
-import type { AttemptTrace } from "./attempt-tracer.ts";
 import { type Deadline, NOT_SCHEDULED } from "./deadlines.ts";
-import type { InvocationLimits } from "./invocation-limits.ts";
+import type { AttemptStream } from "./execution/attempt-stream.ts";
+import type { AttemptTrace } from "./execution/attempt-tracer.ts";
+import type { Trial } from "./execution/release-trial.ts";
 import type {
   AttemptToken,
   InvocationHandover,
@@ -19,10 +19,10 @@ import type {
   InvokerStatus,
 } from "./invoker-contract.ts";
 import type { AttemptResult, FailureAction } from "./invoker-observer.ts";
-import type { IntrusiveQueue } from "./line.ts";
-import type { SlotWaiter } from "./quota.ts";
-import type { Trial } from "./release-trial.ts";
-import { DEFAULT_RETRY_POLICY } from "./retry-policy.ts";
+import type { InvocationLimits } from "./limits/invocation-limits.ts";
+import type { IntrusiveQueue } from "./queues/intrusive-queue.ts";
+import type { SlotWaiter } from "./queues/slot-quota.ts";
+import { DEFAULT_RETRY_POLICY } from "./retries/retry-policy.ts";
 
 export interface ActiveInvocationDriver {
   startAttempt(active: ActiveInvocation): void;

@@ -6,10 +6,6 @@
  * journal order, and must call `attemptFailureRecorded` before a retry can start.
  */
 
-export { encodeReplay } from "./attempt-plan.ts";
-export type { AttemptTrace, AttemptTracer, BegunAttempt } from "./attempt-tracer.ts";
-export type { BuiltInCallResult, BuiltInCalls } from "./call-resolver.ts";
-export { WORK_STATES } from "./deployment-work.ts";
 export { DialIns } from "./dial-in/dial-ins.ts";
 export type { KnownNode, KnownNodes } from "./dial-in/known-nodes.ts";
 export { knownNodesMessage } from "./dial-in/known-nodes.ts";
@@ -22,6 +18,13 @@ export {
   REQUEST_BYTES_MAX,
   toHeaders,
 } from "./dial-in/part.ts";
+export { encodeReplay } from "./execution/attempt-plan.ts";
+export type { AttemptTrace, AttemptTracer, BegunAttempt } from "./execution/attempt-tracer.ts";
+export type { BuiltInCallResult, BuiltInCalls } from "./execution/call-resolver.ts";
+export { CrashSuspects } from "./execution/crash-suspects.ts";
+export type { Trial, TrialFailure, TrialInfo, Trials } from "./execution/release-trial.ts";
+export type { IdentityHeaders, RequestIdentityOptions } from "./execution/request-identity.ts";
+export { RequestIdentity } from "./execution/request-identity.ts";
 export { createInvoker } from "./invoker.ts";
 export type {
   AttemptInput,
@@ -40,15 +43,12 @@ export type {
   InvokerObserver,
 } from "./invoker-observer.ts";
 export type { InvokerOptions } from "./invoker-options.ts";
-export type { InvokerLimits } from "./limits.ts";
-export { FRAMING_BYTES, INVOKER_LIMITS } from "./limits.ts";
+export { readPermitRequest } from "./limits/permit-request.ts";
 export type { InvokerStatistics, NodeInvoker, TrackedAttempt } from "./node-invoker.ts";
-export { readPermitRequest } from "./permit-request.ts";
-export type { Trial, TrialFailure, TrialInfo, Trials } from "./release-trial.ts";
-export type { IdentityHeaders, RequestIdentityOptions } from "./request-identity.ts";
-export { RequestIdentity } from "./request-identity.ts";
-export { parseRetryAfter } from "./retry-after.ts";
-export { CrashSuspects } from "./suspects.ts";
+export { WORK_STATES } from "./queues/deployment-work.ts";
+export type { InvokerLimits } from "./resource-limits.ts";
+export { FRAMING_BYTES, INVOKER_LIMITS } from "./resource-limits.ts";
+export { parseRetryAfter } from "./retries/retry-after.ts";
 export { guardedLookup } from "./transport/address-guard.ts";
 export type { ConnectionMetrics } from "./transport/connection-metrics.ts";
 export { createTransport } from "./transport/create-transport.ts";

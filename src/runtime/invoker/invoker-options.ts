@@ -4,13 +4,13 @@ import type { Random } from "#base/random";
 import type { LocalBucketSource } from "#runtime/calls/call-identity";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { ResolvedDeployment, SchemaView } from "#runtime/schema/index";
-import type { AttemptTracer } from "./attempt-tracer.ts";
-import type { BuiltInCalls } from "./call-resolver.ts";
+import type { AttemptTracer } from "./execution/attempt-tracer.ts";
+import type { BuiltInCalls } from "./execution/call-resolver.ts";
+import type { CrashSuspects } from "./execution/crash-suspects.ts";
+import type { Trials } from "./execution/release-trial.ts";
+import type { RequestIdentity } from "./execution/request-identity.ts";
 import type { InvokerObserver } from "./invoker-observer.ts";
-import type { InvokerLimits } from "./limits.ts";
-import type { Trials } from "./release-trial.ts";
-import type { RequestIdentity } from "./request-identity.ts";
-import type { CrashSuspects } from "./suspects.ts";
+import type { InvokerLimits } from "./resource-limits.ts";
 import type { Transport } from "./transport/transport.ts";
 
 export interface InvokerOptions {

@@ -8,19 +8,26 @@ import type {
 } from "#core/model/index";
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { ActiveInvocation, type ActiveInvocationDriver } from "./active-invocation.ts";
-import { decideAfterFailure, type FailedAttempt } from "./after-failure.ts";
 import type { AttemptOutcome } from "./attempt/attempt.ts";
 import { causeOf } from "./attempt/failure-cause.ts";
-import { AttemptStarter } from "./attempt-starter.ts";
-import type { AttemptStream, StreamEnvironment } from "./attempt-stream.ts";
-import { CallResolver } from "./call-resolver.ts";
 import { Deadlines } from "./deadlines.ts";
-import { AbandonedAttempts } from "./departures.ts";
-import { DeploymentCalls } from "./deployment-call.ts";
-import { countWork } from "./deployment-work.ts";
-import { withRace } from "./earlier-races.ts";
-import { FailureLog } from "./failure-log.ts";
-import { failureNoteOf, InvocationLimits } from "./invocation-limits.ts";
+import { AbandonedAttempts } from "./execution/abandoned-attempts.ts";
+import { AttemptStarter } from "./execution/attempt-starter.ts";
+import type { AttemptStream, StreamEnvironment } from "./execution/attempt-stream.ts";
+import { CallResolver } from "./execution/call-resolver.ts";
+import { DeploymentCalls } from "./execution/deployment-call.ts";
+import { withRace } from "./execution/earlier-races.ts";
+import {
+  attemptResultOf,
+  describeCrashes,
+  exhaustedEvent,
+  failureActionOf,
+  finalEventOf,
+  refundEvent,
+} from "./execution/last-events.ts";
+import { LastReports } from "./execution/last-reports.ts";
+import { MemoryBudget } from "./execution/memory-budget.ts";
+import { windDown } from "./execution/wind-down.ts";
 import type {
   AttemptToken,
   InvocationHandover,
@@ -29,27 +36,20 @@ import type {
 } from "./invoker-contract.ts";
 import type { AttemptResult, FailureAction, InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
-import {
-  attemptResultOf,
-  describeCrashes,
-  exhaustedEvent,
-  failureActionOf,
-  finalEventOf,
-  refundEvent,
-} from "./last-events.ts";
-import { LastReports } from "./last-reports.ts";
-import { holdLatePermit } from "./late-grants.ts";
-import { LimitPreemption } from "./limit-relief.ts";
-import { INVOKER_LIMITS, type InvokerLimits } from "./limits.ts";
-import { IntrusiveQueue } from "./line.ts";
-import { MemoryBudget } from "./memory-budget.ts";
+import { failureNoteOf, InvocationLimits } from "./limits/invocation-limits.ts";
+import { holdLatePermit } from "./limits/late-grants.ts";
+import { LimitPreemption } from "./limits/limit-preemption.ts";
 import type { InvokerStatistics, NodeInvoker, TrackedAttempt } from "./node-invoker.ts";
-import { Outages } from "./outages.ts";
-import { SlotQuota } from "./quota.ts";
-import { RepeatedSuspensions } from "./repeated-suspensions.ts";
-import { SlotPreemption } from "./slot-relief.ts";
-import { StoredQueues } from "./stored-queues.ts";
-import { windDown } from "./wind-down.ts";
+import { countWork } from "./queues/deployment-work.ts";
+import { IntrusiveQueue } from "./queues/intrusive-queue.ts";
+import { SlotPreemption } from "./queues/slot-preemption.ts";
+import { SlotQuota } from "./queues/slot-quota.ts";
+import { StoredQueues } from "./queues/stored-queues.ts";
+import { INVOKER_LIMITS, type InvokerLimits } from "./resource-limits.ts";
+import { decideAfterFailure, type FailedAttempt } from "./retries/after-failure.ts";
+import { FailureLog } from "./retries/failure-log.ts";
+import { Outages } from "./retries/outages.ts";
+import { RepeatedSuspensions } from "./retries/repeated-suspensions.ts";
 
 /** Maximum of running handlers that are reported to a new leader. It does not wait for others. */
 const BUSY_HANDLERS_MAX = 10_000;

@@ -1,7 +1,7 @@
 import type { DeploymentId, InvocationId, IsScopeKeyDestroyed } from "#core/model/index";
-import type { WorkCounts } from "./deployment-work.ts";
 import type { AttemptToken, Invoker, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
-import type { StoredQueues } from "./stored-queues.ts";
+import type { WorkCounts } from "./queues/deployment-work.ts";
+import type { StoredQueues } from "./queues/stored-queues.ts";
 
 /** The invoker's full interface, for the node that owns it. */
 export interface NodeInvoker extends Invoker {

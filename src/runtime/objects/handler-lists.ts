@@ -2,8 +2,8 @@
 import { errorMessage } from "#base/error-message";
 import { encodeJson } from "#base/json-bytes";
 import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
-import type { CallingHandler } from "#core/model/calling-handler";
 import { failureOf, OBJECTS_SERVICE } from "#core/model/index";
+import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { CallRequest } from "#core/service-protocol/index";
 import { CONFINED_PROBLEM } from "#runtime/calls/inherited-scope";
 import type { BuiltInCallResult, BuiltInCalls } from "#runtime/invoker/index";

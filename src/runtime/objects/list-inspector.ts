@@ -1,10 +1,10 @@
 /** The inspector with which a partition's leader computes its part of a list of objects. */
 import type { Clock } from "#base/clock";
 import { ServerError } from "#core/errors/index";
-import { UNREADABLE_INDEX_VALUE } from "#core/model/object-settings";
+import { UNREADABLE_INDEX_VALUE } from "#core/model/services/object-settings";
 import type { KeyValueEngine } from "#engine";
 import type { Inspector, PartitionHost } from "#runtime/partition/index";
-import { notLeader } from "#runtime/partition/inspection/leader-question";
+import { notLeader } from "#runtime/partition/inspection/leader-query";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { Encryption } from "#security/encryption/index";
 import { countFitting, type PartitionListQuery, type PartitionListResponse } from "./list-query.ts";

@@ -1,8 +1,8 @@
 /**
  * The query that one partition gets for a list of objects, and its response. Both are sent as JSON.
  */
-import type { IndexValue } from "#core/model/object-settings";
-import { encodeValue } from "#runtime/partition-store/index-keys";
+import type { IndexValue } from "#core/model/services/object-settings";
+import { encodeValue } from "#runtime/partition-store/rows/index-keys";
 
 /**
  * A page ends with the object whose key and values take it past this size, so that it fits into a

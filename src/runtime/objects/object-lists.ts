@@ -1,11 +1,11 @@
 import type { ListedObject, ObjectList } from "#core/api-types/object-lists";
 import { ServerError } from "#core/errors/index";
+import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { scopePartitionKey, splitInstance } from "#core/model/index";
-import type { IndexField } from "#core/model/object-settings";
-import { findScopeNameProblem } from "#core/model/scope-name";
+import type { IndexField } from "#core/model/services/object-settings";
 import type { PartitionInspection } from "#runtime/partition/index";
 import { askLeader } from "#runtime/partition/inspection/inspectors";
-import { ALL_SCOPES, NO_SCOPE } from "#runtime/partition-store/index-keys";
+import { ALL_SCOPES, NO_SCOPE } from "#runtime/partition-store/rows/index-keys";
 import { ENCRYPTED_SCAN, LIST_INSPECTOR } from "./list-inspector.ts";
 import {
   comparePositions,

@@ -6,8 +6,12 @@ import {
   type IndexField,
   KEY_SOURCE,
   TEXT_LENGTH_MAX,
-} from "#core/model/object-settings";
-import { afterPrefix, encodeTextPrefix, encodeValue } from "#runtime/partition-store/index-keys";
+} from "#core/model/services/object-settings";
+import {
+  afterPrefix,
+  encodeTextPrefix,
+  encodeValue,
+} from "#runtime/partition-store/rows/index-keys";
 import {
   boundsAfter,
   type FieldFilter,

@@ -1,8 +1,11 @@
 /** Answers a query by reading the state itself: under encryption, and while an index is built. */
 import { splitInstance } from "#core/model/index";
-import { fieldReader, stateNameOf, UNREADABLE_INDEX_VALUE } from "#core/model/object-settings";
+import {
+  fieldReader,
+  stateNameOf,
+  UNREADABLE_INDEX_VALUE,
+} from "#core/model/services/object-settings";
 import type { KeyValueReader } from "#engine";
-import { ALL_SCOPES, NO_SCOPE, positionOf } from "#runtime/partition-store/index-keys";
 import {
   prefixEnd,
   readInstanceKey,
@@ -11,6 +14,7 @@ import {
   TABLES,
   tablePrefix,
 } from "#runtime/partition-store/keys";
+import { ALL_SCOPES, NO_SCOPE, positionOf } from "#runtime/partition-store/rows/index-keys";
 import {
   type FoundObject,
   firstPageOf,

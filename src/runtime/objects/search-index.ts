@@ -1,5 +1,5 @@
 /** Answers a query from the stored index of one partition. */
-import { UNREADABLE_INDEX_VALUE } from "#core/model/object-settings";
+import { UNREADABLE_INDEX_VALUE } from "#core/model/services/object-settings";
 import type { CataloguedService } from "#core/state-machine/objects/catalogue";
 import type { KeyValueReader } from "#engine";
 import type { PartitionStore } from "#runtime/partition-store/index";
@@ -10,7 +10,7 @@ import {
   fieldPrefix,
   instanceAt,
   positionOf,
-} from "#runtime/partition-store/index-keys";
+} from "#runtime/partition-store/rows/index-keys";
 import {
   boundsAfter,
   type FieldFilter,

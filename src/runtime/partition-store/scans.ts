@@ -29,19 +29,6 @@ import type {
 } from "#core/state-machine/index";
 import type { StreamChunk, StreamHead } from "#core/state-machine/streams/stream-rows";
 import { type KeyValueReader, type KeyValueRow, SCAN_LIMIT_MAX, type ScanOptions } from "#engine";
-import { AUDIT_SEGMENTS } from "./audit-rows.ts";
-import { type NotedState, readChangedIds, readNotedState } from "./change-notes.ts";
-import { readJournals, statusIn } from "./ended-rows.ts";
-import { readPartitionMetadata } from "./facts.ts";
-import { decodeInstance } from "./formats.ts";
-import {
-  entriesOfRun,
-  type JournalSelection,
-  RunPageSizes,
-  readStoredRuns,
-  runOf,
-  type StoredJournalRun,
-} from "./journal-runs.ts";
 import {
   concat,
   instancePrefix,
@@ -59,14 +46,27 @@ import {
   tablePrefix,
   uint64Key,
 } from "./keys.ts";
-import { PageSize, readRange } from "./large-rows.ts";
-import { OUTBOX } from "./outbox-rows.ts";
-import { readFirstEntries, readPayloads, type StoredPayloads } from "./payload-rows.ts";
-import { encodedRows, prefixOf, type RowLayout } from "./row-layout.ts";
-import { SCHEDULES } from "./schedule-rows.ts";
-import { SINK_PAGES } from "./sink-page-rows.ts";
-import { STREAM_HEADS } from "./stream-rows.ts";
-import { readTimerKey, timerKey } from "./timer-keys.ts";
+import { type NotedState, readChangedIds, readNotedState } from "./metadata/change-notes.ts";
+import { readPartitionMetadata } from "./metadata/partition-metadata.ts";
+import {
+  entriesOfRun,
+  type JournalSelection,
+  RunPageSizes,
+  readStoredRuns,
+  runOf,
+  type StoredJournalRun,
+} from "./reads/journal-runs.ts";
+import { PageSize, readRange } from "./reads/large-rows.ts";
+import { readFirstEntries, readPayloads, type StoredPayloads } from "./reads/payload-rows.ts";
+import { AUDIT_SEGMENTS } from "./rows/audit-rows.ts";
+import { readJournals, statusIn } from "./rows/ended-rows.ts";
+import { OUTBOX } from "./rows/outbox-rows.ts";
+import { decodeInstance } from "./rows/row-formats.ts";
+import { SCHEDULES } from "./rows/schedule-rows.ts";
+import { SINK_PAGES } from "./rows/sink-page-rows.ts";
+import { STREAM_HEADS } from "./rows/stream-rows.ts";
+import { readTimerKey, timerKey } from "./rows/timer-keys.ts";
+import { encodedRows, prefixOf, type RowLayout } from "./tables/row-layout.ts";
 
 /** The encoded status of an invocation. */
 export interface StoredInvocation {

@@ -1,8 +1,8 @@
 import type { InvocationId, InvocationStatus } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
 import type { KeyValueEngine, WriteBatch } from "#engine";
-import type { CacheBudgets } from "./cache-budgets.ts";
-import type { RowFollower } from "./row-table.ts";
+import type { CacheBudgets } from "./cache/cache-budgets.ts";
+import type { RowFollower } from "./tables/row-table.ts";
 
 /** A write of a partition, which has the changes between two log indexes. */
 export interface CollectedWrite {

@@ -1,4 +1,4 @@
-import type { LevelUse } from "#core/api-types/limits";
+import type { LevelUse } from "#core/api-types/limit-usage";
 import type {
   DeploymentId,
   InvocationId,
@@ -26,9 +26,9 @@ import type { LocalBucketSource } from "#runtime/calls/call-identity";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import type { StoredJournalRun } from "#runtime/partition-store/index";
 import type { Caller } from "./caller.ts";
-import type { InvocationProgress, ProgressRequest } from "./following/progress.ts";
-import type { LimitHolderRow } from "./limit-usage/holder-questions.ts";
-import type { LimitWaitRow } from "./limit-usage/limit-questions.ts";
+import type { LimitHolderRow } from "./limit-usage/holder-queries.ts";
+import type { LimitWaitRow } from "./limit-usage/limit-queries.ts";
+import type { InvocationProgress, ProgressRequest } from "./progress/progress.ts";
 
 export type { OperationRefusal, PartitionReply, ScheduleRefusal };
 

@@ -8,12 +8,12 @@ export { type InvocationWait, type PartitionState, waitOf } from "#core/state-ma
 export { Admission } from "./admission.ts";
 export { type AuditStore, openAuditStore } from "./audit-store.ts";
 export { type Caller, callerOf } from "./caller.ts";
-export type { ClusterChanges } from "./changes/cluster-changes.ts";
+export type { ClusterChanges } from "./changed-ids/cluster-changes.ts";
 export type {
   ChangedInvocations,
   ChangeReader,
   InvocationChanges,
-} from "./changes/invocation-notifier.ts";
+} from "./changed-ids/invocation-notifier.ts";
 export type {
   DeploymentChoice,
   InboxRow,
@@ -36,15 +36,6 @@ export type {
   StreamRow,
 } from "./client.ts";
 export type { DigestVerdict } from "./digest/compare-digests.ts";
-export type { SqlIndexFeed } from "./feed/invocation-feed.ts";
-export { ProgressFollower, type ProgressUpdate } from "./following/invocation-follower.ts";
-export type {
-  InvocationProgress,
-  KnownProgress,
-  ProgressRequest,
-  ProgressState,
-} from "./following/progress.ts";
-export { progressMarkOf } from "./following/progress.ts";
 export type { DigestReport, PartitionHostOptions } from "./host-options.ts";
 export type {
   InspectedPartition,
@@ -52,31 +43,40 @@ export type {
   Inspector,
   PartitionInspection,
 } from "./inspection/inspectors.ts";
-export type { GroupWait } from "./limit-usage/group-place.ts";
+export type { GroupWait } from "./limit-usage/group-wait.ts";
 export {
   holderInspectors,
   type LimitHolderRow,
   queryCalls,
   queryGroupWaits,
   queryHolders,
-} from "./limit-usage/holder-questions.ts";
+} from "./limit-usage/holder-queries.ts";
 export {
   type LimitWaitRow,
   limitInspectors,
   queryTicketPositions,
   scanLevels,
-} from "./limit-usage/limit-questions.ts";
+} from "./limit-usage/limit-queries.ts";
 export { HISTORY_STEP_MS, LimitWatch } from "./limit-usage/limit-watch.ts";
 export { RuleUses } from "./limit-usage/rule-use.ts";
 export type { GroupUse, Stall } from "./limit-usage/stall-search.ts";
 export { describeStall, StallWatch } from "./limit-usage/stall-watch.ts";
-export { outsideLimits, restrictClient } from "./limited-client.ts";
 export type {
   PartitionView,
   ReplicaInfo,
 } from "./partition-host.ts";
 export { PartitionHost } from "./partition-host.ts";
 export type { PartitionMetrics, RequestStatus } from "./partition-metrics.ts";
+export type {
+  InvocationProgress,
+  KnownProgress,
+  ProgressRequest,
+  ProgressState,
+} from "./progress/progress.ts";
+export { progressMarkOf } from "./progress/progress.ts";
+export { ProgressFollower, type ProgressUpdate } from "./progress/progress-follower.ts";
+export { outsideLimits, restrictClient } from "./restricted-client.ts";
 export type { PartitionPeers } from "./routing/partition-router.ts";
 export type { ForwardOutcome, RoutingObserver } from "./routing/routing-observer.ts";
 export { createScanner } from "./scanner.ts";
+export type { SqlIndexFeed } from "./sql-index-feed/sql-index-feed.ts";

@@ -22,17 +22,14 @@ import {
 } from "#runtime/partition-store/index";
 import { restoreImage } from "./backup/restore-image.ts";
 import { type Caller, withDelayedAbandon } from "./caller.ts";
-import { ChangeService } from "./changes/change-service.ts";
-import { ClusterChanges } from "./changes/cluster-changes.ts";
-import { type InvocationChanges, InvocationNotifier } from "./changes/invocation-notifier.ts";
+import { ChangeService } from "./changed-ids/change-service.ts";
+import { ClusterChanges } from "./changed-ids/cluster-changes.ts";
+import { type InvocationChanges, InvocationNotifier } from "./changed-ids/invocation-notifier.ts";
 import type { PartitionClient, PartitionReply, PartitionRequest } from "./client.ts";
 import type { DigestVerdict } from "./digest/compare-digests.ts";
 import { Digester } from "./digest/digester.ts";
 import { registerVerify } from "./digest/verify-service.ts";
-import { SqlIndexFeed } from "./feed/invocation-feed.ts";
-import { WatchService } from "./feed/watch-service.ts";
 import { FlushSchedule } from "./flush-schedule.ts";
-import type { InvocationProgress, ProgressRequest } from "./following/progress.ts";
 import type { DigestReport, PartitionHostOptions } from "./host-options.ts";
 import type {
   InspectionRequest,
@@ -40,14 +37,14 @@ import type {
   LeaderTimeout,
   PartitionInspection,
 } from "./inspection/inspectors.ts";
-import { notLeader } from "./inspection/leader-question.ts";
 import {
   ATTEMPTS_QUERY,
   INSPECTION_QUERY,
   PROGRESS_QUERY,
   SCOPES_QUERY,
   WATCH_QUERY,
-} from "./inspection/leader-questions.ts";
+} from "./inspection/leader-queries.ts";
+import { notLeader } from "./inspection/leader-query.ts";
 import { queryBusyHandlers, registerBusyHandlers } from "./leadership/busy-handlers.ts";
 import { KnownRules } from "./leadership/known-rules.ts";
 import type { LeaderServices } from "./leadership/leader-services.ts";
@@ -58,9 +55,12 @@ import { LogBacklog } from "./log-backlog.ts";
 import { LogCompaction } from "./log-compaction.ts";
 import { type PartitionMetrics, requestStatusOf } from "./partition-metrics.ts";
 import { type PartitionImages, PartitionProcessor } from "./processor.ts";
+import type { InvocationProgress, ProgressRequest } from "./progress/progress.ts";
 import { RetainedCounter } from "./retained-counter.ts";
 import { PartitionRouter } from "./routing/partition-router.ts";
 import { requestKindOf, requireFormat } from "./rpc/request-kinds.ts";
+import { SqlIndexFeed } from "./sql-index-feed/sql-index-feed.ts";
+import { WatchService } from "./sql-index-feed/watch-service.ts";
 
 const ACCEPT_MS = 2_000;
 const DIGEST_INTERVAL_MS = 10 * 60_000;

@@ -16,7 +16,7 @@ import type { Cut, PartitionImage, PartitionStore } from "#runtime/partition-sto
 import type { LogTap } from "./backup/log-tap.ts";
 import type { Caller } from "./caller.ts";
 import type { PartitionReply, PartitionRequest } from "./client.ts";
-import { DigestHistory } from "./digest/digest-book.ts";
+import { DigestHistory } from "./digest/digest-history.ts";
 import type { Digester } from "./digest/digester.ts";
 import type { FlushSchedule } from "./flush-schedule.ts";
 import type { LeaderServices } from "./leadership/leader-services.ts";

@@ -4,7 +4,7 @@
  */
 
 import { type AttemptEvent, instanceOf, isExclusive } from "#core/model/index";
-import { stateNameOf } from "#core/model/object-settings";
+import { stateNameOf } from "#core/model/services/object-settings";
 import type { Command, CommandOf, PartitionState } from "#core/state-machine/index";
 import type { CatalogueStep } from "#core/state-machine/objects/catalogue";
 import type { PartitionStore } from "#runtime/partition-store/index";

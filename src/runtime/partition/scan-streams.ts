@@ -7,7 +7,7 @@ import {
   scopePartitionKey,
   streamIdOf,
 } from "#core/model/index";
-import { splitMessages } from "#core/model/split-messages";
+import { splitMessages } from "#core/model/streams/split-messages";
 import { isExpired, type StreamHead } from "#core/state-machine/streams/stream-rows";
 import type { ScanFilter, StreamMessageRow } from "./client.ts";
 import type { PartitionHost } from "./partition-host.ts";

@@ -26,8 +26,8 @@ import type {
 } from "./client.ts";
 import { eventJson } from "./event-json.ts";
 import { invocationRow } from "./invocation-row.ts";
-import { scanHolders } from "./limit-usage/holder-questions.ts";
-import { scanLevels, scanWaits } from "./limit-usage/limit-questions.ts";
+import { scanHolders } from "./limit-usage/holder-queries.ts";
+import { scanLevels, scanWaits } from "./limit-usage/limit-queries.ts";
 import type { PartitionHost, PartitionView } from "./partition-host.ts";
 import { streamMessageRows, streamRows } from "./scan-streams.ts";
 

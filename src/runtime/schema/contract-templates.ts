@@ -1,8 +1,12 @@
 /** Applies the contract of a service to its templates, and checks them against it. */
-import type { Template, TemplateField } from "#core/model/call-template";
-import type { ContractField, FindContractPath, HandlerMessages } from "#core/model/contract-path";
-import type { HandlerFlow, UnitsTemplate } from "#core/model/flow-metadata";
+import type { Template, TemplateField } from "#core/model/flow/call-template";
+import type { HandlerFlow, UnitsTemplate } from "#core/model/flow/flow-metadata";
 import { ABOUT_METADATA, parseAboutFields } from "#core/model/index";
+import type {
+  ContractField,
+  FindContractPath,
+  HandlerMessages,
+} from "#core/model/json/contract-path";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 import { handlerFlowOf } from "./service-flow.ts";
 

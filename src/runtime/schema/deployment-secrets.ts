@@ -3,7 +3,7 @@
  */
 import { maskAddress, Secret } from "#base/secret";
 import { SCHEMA_DOCUMENT_NAME } from "#platform/documents/document-table";
-import type { SecretCodec, SecretEncryptor } from "#platform/documents/secret-keeper";
+import type { SecretCodec, SecretEncryptor } from "#platform/documents/secret-encryptor";
 import type { StoredDeployment } from "./schema-document.ts";
 import type { ResolvedDeployment } from "./types.ts";
 

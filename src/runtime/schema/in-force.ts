@@ -1,14 +1,14 @@
 /** Describes in words what a service's metadata does, including the changes that operators made. */
 import { formatDuration } from "#base/duration";
 import type { MetadataEffect } from "#core/api-types/registry";
-import type { ScopeRule } from "#core/model/calling-handler";
 import {
   componentOfName,
   readConcurrencyAndRates,
   type UnitsTemplate,
-} from "#core/model/flow-metadata";
-import type { HandlerGroup } from "#core/model/group-metadata";
+} from "#core/model/flow/flow-metadata";
+import type { HandlerGroup } from "#core/model/flow/group-metadata";
 import { CALLS_UNIT, readFlowSettings } from "#core/model/index";
+import type { ScopeRule } from "#core/model/services/calling-handler";
 import {
   type LimitLevelRules,
   type LimitRules,

@@ -17,13 +17,13 @@ export type {
 } from "./deployment-changes.ts";
 export { findDeployment, lambdaSettingsOf, requireRepeatable } from "./deployment-changes.ts";
 export { guardUri, revealUri } from "./deployment-secrets.ts";
+export { filterSnapshot } from "./filter-snapshot.ts";
 export { findFlowChanges } from "./flow-changes.ts";
 export type { ServiceRevision } from "./latest-services.ts";
 export { globOf } from "./limit-rules.ts";
-export { filterSnapshot } from "./limit-snapshot.ts";
 export { resolveServiceOptions, statePreloadOf } from "./resolve.ts";
-export type { FlowRule, RuleDocument, RulePrecondition, RuleWrite } from "./rule-book.ts";
-export { findPatternProblem, nameOfRule } from "./rule-book.ts";
+export type { FlowRule, RuleDocument, RulePrecondition, RuleWrite } from "./rule-document.ts";
+export { findPatternProblem, nameOfRule } from "./rule-document.ts";
 export { RuleRegistry } from "./rule-registry.ts";
 export type { StoredDeployment, StoredHandler, StoredService } from "./schema-document.ts";
 export { SchemaRegistry } from "./schema-registry.ts";

@@ -4,7 +4,7 @@
  */
 import { formatDuration } from "#base/duration";
 import { ServerError } from "#core/errors/index";
-import { PERSISTENT_SETTINGS } from "#core/model/object-settings";
+import { PERSISTENT_SETTINGS } from "#core/model/services/object-settings";
 import { latestRevisionsOf, stableDeploymentsOf } from "./latest-services.ts";
 import { objectSettingsOf } from "./object-settings.ts";
 import type { SchemaDocument, StoredService } from "./schema-document.ts";

@@ -1,9 +1,9 @@
 /** Finds the rules that may apply to a handler's limit, judging by its template alone. */
 import { fitsPattern } from "#base/fits-pattern";
-import type { Template } from "#core/model/call-template";
+import type { Template } from "#core/model/flow/call-template";
+import { printBudget, printRate } from "#core/model/flow/rate-text";
 import { CALLS_UNIT, type FlowLimits, readFlowSettings } from "#core/model/index";
-import { printBudget, printRate } from "#core/model/rate-text";
-import type { FlowRule } from "./rule-book.ts";
+import type { FlowRule } from "./rule-document.ts";
 import type { StoredService } from "./schema-document.ts";
 import { impliedRules } from "./service-flow.ts";
 

@@ -2,11 +2,12 @@
  * Warns about metadata that registration accepts, but that probably does not do what its author
  * wants.
  */
-import { compileTemplate } from "#core/model/call-template";
-import { FLOW_METADATA, withoutInput } from "#core/model/flow-metadata";
+
+import { shortenText } from "#core/model/encoding/shorten-text";
+import { compileTemplate } from "#core/model/flow/call-template";
+import { FLOW_METADATA, withoutInput } from "#core/model/flow/flow-metadata";
 import { ABOUT_METADATA, parseAboutFields } from "#core/model/index";
-import { OBJECT_METADATA } from "#core/model/object-settings";
-import { shortenText } from "#core/model/shorten-text";
+import { OBJECT_METADATA } from "#core/model/services/object-settings";
 import { suggestKey } from "#platform/config/suggestion";
 import type { ServiceRevision } from "./latest-services.ts";
 import { printLimit } from "./limit-rules.ts";

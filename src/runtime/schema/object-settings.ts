@@ -1,12 +1,12 @@
 /** The expiry and index settings of a service, from its metadata or from an operator. */
-import type { Parsed } from "#core/model/call-template";
+import type { Parsed } from "#core/model/flow/call-template";
 import {
   type IndexField,
   OBJECT_METADATA,
   type ObjectSettingName,
   parseExpiresAfter,
   parseIndex,
-} from "#core/model/object-settings";
+} from "#core/model/services/object-settings";
 import type { StoredService } from "./schema-document.ts";
 
 export interface ObjectSettings {

@@ -11,7 +11,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Random } from "#base/random";
 import { allows } from "#core/records/formats";
 import { SCHEMA_DOCUMENT_NAME } from "#platform/documents/document-table";
-import { type SecretCodec, SecretEncryptor } from "#platform/documents/secret-keeper";
+import { type SecretCodec, SecretEncryptor } from "#platform/documents/secret-encryptor";
 import type {
   DocumentFormat,
   DocumentStore,

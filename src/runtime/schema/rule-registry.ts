@@ -18,7 +18,7 @@ import {
   type RuleDocument,
   type RuleWrite,
   withQueuePaused,
-} from "./rule-book.ts";
+} from "./rule-document.ts";
 import { applyRuleSet, type RuleSet } from "./rule-sets.ts";
 
 /**

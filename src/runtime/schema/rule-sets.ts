@@ -10,7 +10,7 @@ import {
   putRules,
   type RuleDocument,
   type RuleWrite,
-} from "./rule-book.ts";
+} from "./rule-document.ts";
 
 export interface RuleSet {
   readonly name: string;

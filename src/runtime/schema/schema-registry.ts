@@ -2,16 +2,16 @@ import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import { ServerError } from "#core/errors/index";
-import { FLOW_METADATA } from "#core/model/flow-metadata";
+import { FLOW_METADATA } from "#core/model/flow/flow-metadata";
 import {
   type DeploymentId,
   deploymentIdFromUlid,
   ULID_RANDOM_BYTES,
   ulidFromParts,
 } from "#core/model/index";
-import { OBJECT_METADATA, type ObjectSettingName } from "#core/model/object-settings";
+import { OBJECT_METADATA, type ObjectSettingName } from "#core/model/services/object-settings";
 import { allows, type FormatFeature } from "#core/records/formats";
-import type { SecretEncryptor } from "#platform/documents/secret-keeper";
+import type { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import { VersionedDocument } from "#platform/documents/versioned-document";
 import type { SchemaDefaults } from "./defaults.ts";
 import {

@@ -1,5 +1,5 @@
-import type { HandlerMessages } from "#core/model/contract-path";
 import type { DeploymentId } from "#core/model/index";
+import type { HandlerMessages } from "#core/model/json/contract-path";
 import { AcceptedCalls } from "./accepted-calls.ts";
 import { type ServiceContract, withContract } from "./contract-templates.ts";
 import type { SchemaDefaults } from "./defaults.ts";

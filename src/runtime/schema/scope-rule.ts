@@ -1,6 +1,6 @@
 /** Parses and checks the scope rule that a service declares in its metadata. */
 import { ServerError } from "#core/errors/index";
-import type { ScopeRule } from "#core/model/calling-handler";
+import type { ScopeRule } from "#core/model/services/calling-handler";
 import type { StoredService } from "./schema-document.ts";
 import type { SchemaView } from "./types.ts";
 

@@ -11,9 +11,9 @@ import {
   type HandlerFlow,
   POLICY_FIELDS,
   readConcurrencyAndRates,
-} from "#core/model/flow-metadata";
+} from "#core/model/flow/flow-metadata";
 import { ANY_CONCURRENCY, readFlowSettings } from "#core/model/index";
-import { OBJECT_METADATA } from "#core/model/object-settings";
+import { OBJECT_METADATA } from "#core/model/services/object-settings";
 import type { HandlerLimit } from "#core/state-machine/flow-control/wait-rule";
 import type { LimitRule } from "#core/state-machine/index";
 import { objectSettingsOf } from "./object-settings.ts";

@@ -8,7 +8,7 @@ import { describeInForce } from "./in-force.ts";
 import { canaryDeploymentsOf, newestRevisionsOf, type ServiceRevision } from "./latest-services.ts";
 import { LimitRules } from "./limit-rules.ts";
 import { findIneffectiveMetadata, findUnclearFields } from "./metadata-warnings.ts";
-import type { FlowRule, RuleDocument } from "./rule-book.ts";
+import type { FlowRule, RuleDocument } from "./rule-document.ts";
 import type { SchemaSnapshot } from "./schema-snapshot.ts";
 import { findFlowProblems } from "./service-flow.ts";
 import { findUnmatchedLimits, type UnmatchedLimit } from "./unmatched-limits.ts";

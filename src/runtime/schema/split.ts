@@ -1,5 +1,5 @@
 /** Assigns invocations to the old or the new side of a running release. */
-import type { CallingHandler } from "#core/model/calling-handler";
+
 import {
   type DeploymentId,
   type InvocationId,
@@ -7,6 +7,7 @@ import {
   type ReleaseSide,
   xxh3,
 } from "#core/model/index";
+import type { CallingHandler } from "#core/model/services/calling-handler";
 import { type Release, releaseNameOf } from "./release.ts";
 
 /**

@@ -1,7 +1,7 @@
 import type { Secret, SecretHeader } from "#base/secret";
-import type { ScopeRule } from "#core/model/calling-handler";
-import type { HandlerFlow } from "#core/model/flow-metadata";
+import type { HandlerFlow } from "#core/model/flow/flow-metadata";
 import type { DeploymentId, HandlerType, ServiceOptions, ServiceType } from "#core/model/index";
+import type { ScopeRule } from "#core/model/services/calling-handler";
 import type { ReleaseSplit } from "./split.ts";
 
 /** Retry policy of failed attempts, fully resolved. */

@@ -6,8 +6,8 @@
  * be meant for a scope, and any handler's cost may count against it. An operator marks a rule for
  * permits with that word in its description.
  */
-import type { HandlerFlow } from "#core/model/flow-metadata";
-import { findScopeNameProblem } from "#core/model/scope-name";
+import type { HandlerFlow } from "#core/model/flow/flow-metadata";
+import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { suggestKey } from "#platform/config/suggestion";
 import {
   globOf,

@@ -1,7 +1,7 @@
 /** Finds metadata that an earlier version stored, and that takes effect with `finish-upgrade`. */
 import type { MetadataEffect } from "#core/api-types/registry";
 import type { UpgradedService } from "#core/api-types/server";
-import { withoutInput } from "#core/model/flow-metadata";
+import { withoutInput } from "#core/model/flow/flow-metadata";
 import { allows } from "#core/records/formats";
 import { describeInForce, describeScope } from "./in-force.ts";
 import { printLimit } from "./limit-rules.ts";

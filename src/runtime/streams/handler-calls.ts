@@ -1,5 +1,5 @@
 /** Parses the calls that handlers make to the built-in object `stet.streams`. */
-import type { CallingHandler } from "#core/model/calling-handler";
+
 import {
   type InvocationId,
   parseOffset,
@@ -12,6 +12,7 @@ import {
   streamPathOf,
   TIME_MS_MAX,
 } from "#core/model/index";
+import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { CallRequest } from "#core/service-protocol/index";
 import { streamOfCall } from "#runtime/calls/inherited-scope";
 import type { SignedGrant } from "#security/signing/grant";

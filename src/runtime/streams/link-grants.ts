@@ -3,7 +3,6 @@
 import { assert } from "#base/assert";
 import { layOutJson, splitObject } from "#base/json-text";
 import { utf8Length } from "#base/utf8";
-import type { CallingHandler, ScopeRule } from "#core/model/calling-handler";
 import {
   findScopeNameProblem,
   formatAwakeableId,
@@ -13,11 +12,12 @@ import {
   partitionKeyOf,
   scopePartitionKey,
 } from "#core/model/index";
+import type { CallingHandler, ScopeRule } from "#core/model/services/calling-handler";
 import { allows } from "#core/records/formats";
 import type { CallRequest } from "#core/service-protocol/index";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import { CONFINED_PROBLEM, leavesScope } from "#runtime/calls/inherited-scope";
-import type { LinkSubject } from "#runtime/partition/inspection/link-question";
+import type { LinkSubject } from "#runtime/partition/inspection/link-query";
 import {
   DEFAULT_FIXED,
   type LinkAction,

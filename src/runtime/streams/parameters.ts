@@ -3,7 +3,7 @@
  * value.
  */
 import { formatDuration } from "#base/duration";
-import { parseWholeMs } from "#core/model/rate-text";
+import { parseWholeMs } from "#core/model/flow/rate-text";
 import { GRANT_MS } from "#security/signing/grant";
 
 export type ParameterMembers = Readonly<Record<string, unknown>>;

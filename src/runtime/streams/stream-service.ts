@@ -26,7 +26,7 @@ import {
   type StoredStreamPage,
   type StreamMetadata,
   type StreamReadRequest,
-} from "#runtime/partition/inspection/stream-question";
+} from "#runtime/partition/inspection/stream-query";
 import { pausedRefusal } from "#runtime/partition/leadership/refusals";
 import type { Encryption } from "#security/encryption/index";
 import { findEarlyNameProblem } from "./early-names.ts";
@@ -35,7 +35,7 @@ import {
   UNFINISHED_BYTES_MAX,
   unfinishedCharacter,
 } from "./split-character.ts";
-import { StreamWriteQueue } from "./write-lane.ts";
+import { StreamWriteQueue } from "./write-queue.ts";
 
 export interface StreamRead {
   readonly address: StreamAddress;

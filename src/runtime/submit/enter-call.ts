@@ -23,7 +23,7 @@ import {
   describeRefusal,
   isWithinRestrictions,
   type TokenRestrictions,
-} from "#security/permissions/limits";
+} from "#security/permissions/token-restrictions";
 import { acceptCall, refusalOfLimit, requireChecked } from "./flow-refusal.ts";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 import { validateInput } from "./input-rules.ts";

@@ -2,7 +2,7 @@
  * Checks a numbered record before it is sent to its partition. `Ingest` and subscriptions use it.
  */
 import type { Clock } from "#base/clock";
-import { hashOfText } from "#core/model/call-template";
+import { hashOfText } from "#core/model/flow/call-template";
 import {
   type CallGroup,
   type InvocationId,

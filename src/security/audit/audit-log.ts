@@ -1,9 +1,9 @@
 import type { ScheduledCall } from "#base/clock";
 import { findErrorDefinition } from "#core/errors/index";
 import type { AccessRefusal } from "#security/auth/authorizer";
+import { type PrintedAuditFields, TEXT_LENGTH_MAX } from "./audit-fields.ts";
 import { AuditQueue, type AuditQueueOptions } from "./audit-queue.ts";
 import { type AuditEvent, type AuditOutcome, eventText, outcomeText } from "./entry.ts";
-import { type PrintedAuditFields, TEXT_LENGTH_MAX } from "./facts.ts";
 import { RefusalBudget } from "./refusal-budget.ts";
 import { RepeatCoalescer } from "./repeats.ts";
 

@@ -1,7 +1,7 @@
 import type { Operation } from "#base/operation";
 import { hideSignedTokens } from "#core/model/index";
 import type { Identity } from "#security/auth/identity";
-import { type PrintedAuditFields, TEXT_LENGTH_MAX } from "./facts.ts";
+import { type PrintedAuditFields, TEXT_LENGTH_MAX } from "./audit-fields.ts";
 
 /** A request that the audit log records. */
 export interface AuditEvent extends PrintedAuditFields {

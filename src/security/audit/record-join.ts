@@ -1,5 +1,5 @@
 import { ServerError } from "#core/errors/index";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { NodeJoinRequest } from "#security/ca/authority";
 import { JOIN_OPERATION } from "#security/permissions/node-pages";
 import type { AuditLog } from "./audit-log.ts";

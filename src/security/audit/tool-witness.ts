@@ -1,11 +1,11 @@
 import { Socket } from "node:net";
 import type { ToolCall, ToolCallAuditor } from "#cluster";
-import { readConnectionInfo } from "#platform/listener/connection-facts";
+import { readConnectionInfo } from "#platform/listener/connection-info";
 import type { Identity } from "#security/auth/identity";
 import type { FindCertificateHolder } from "#security/tls/tool-roles";
+import { printAuditFields } from "./audit-fields.ts";
 import type { AuditLog } from "./audit-log.ts";
-import { printAuditFields } from "./facts.ts";
-import { toolAuditFields } from "./tool-facts.ts";
+import { toolAuditFields } from "./tool-audit-fields.ts";
 
 /** The identity of callers where no certificate is required. */
 const ANYONE: Identity = { name: "anyone", proof: "open", roles: ["admin"] };

@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
-import { ThrottledLog } from "#base/occasional-log";
 import { isPublicOperation, type Operation } from "#base/operation";
+import { ThrottledLog } from "#base/throttled-log";
 import { type ErrorCode, ServerError } from "#core/errors/index";
 import { rightsFor } from "#security/permissions/grants";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
-import { describeRestrictions } from "#security/permissions/limits";
 import { formatRate, type Rate } from "#security/permissions/rate";
 import { mayUse, rolesFor } from "#security/permissions/roles";
+import { describeRestrictions } from "#security/permissions/token-restrictions";
 import {
   type Authenticator,
   type Identity,

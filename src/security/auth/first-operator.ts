@@ -1,4 +1,4 @@
-import { isLocalClient } from "#platform/listener/connection-facts";
+import { isLocalClient } from "#platform/listener/connection-info";
 import { type Authenticator, NEVER_MS } from "./identity.ts";
 import type { TokenRegistry } from "./token-registry.ts";
 

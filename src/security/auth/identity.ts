@@ -1,10 +1,10 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { Secret } from "#base/secret";
-import type { Role } from "#core/model/role-names";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { Role } from "#core/model/security/role-names";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { RestrictedRole } from "#security/permissions/grants";
-import type { TokenRestrictions } from "#security/permissions/limits";
 import type { Rate } from "#security/permissions/rate";
+import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 
 /** The parts of a request that identify its caller. */
 export interface RequestCredentials {

@@ -1,5 +1,5 @@
 import type { Clock } from "#base/clock";
-import type { RolesByName } from "#core/model/role-names";
+import type { RolesByName } from "#core/model/security/role-names";
 import { matchRights } from "#security/permissions/grants";
 import type { Authenticator } from "./identity.ts";
 

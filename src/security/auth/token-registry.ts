@@ -9,7 +9,7 @@ import {
   TOKEN_FORMAT,
   TOKEN_PREFIX,
   type TokenList,
-} from "./token-book.ts";
+} from "./token-list.ts";
 
 export interface TokenRegistryOptions {
   /** The cluster's metadata store (`Metadata` of `#cluster`). */

@@ -1,6 +1,6 @@
 /** Keeps the credentials of the cluster away from journals and handlers. */
 import type { Secret } from "#base/secret";
-import { SESSION_SECRET } from "./token-book.ts";
+import { SESSION_SECRET } from "./token-list.ts";
 
 /** Finds a token in an `authorization` header that an identity provider issued for this cluster. */
 export type FindProviderToken = (authorization: string) => string | undefined;

@@ -2,7 +2,7 @@ import { createHash, randomBytes, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { Clock } from "#base/clock";
 import { ServerError } from "#core/errors/index";
-import type { Role } from "#core/model/role-names";
+import type { Role } from "#core/model/security/role-names";
 import { type AccessFolder, readAuthority, readTrusted } from "./access-folder.ts";
 import { authorityName, hasIssued } from "./authorities.ts";
 import {

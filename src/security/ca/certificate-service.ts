@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
 import type { Clock } from "#base/clock";
 import { ServerError } from "#core/errors/index";
-import type { Role } from "#core/model/role-names";
+import type { Role } from "#core/model/security/role-names";
 import { type AccessFolder, readAuthority, readTrusted } from "./access-folder.ts";
 import { hasIssued } from "./authorities.ts";
 import type { AuthorityOptions, CertificateAuthority, NodeJoinRequest } from "./authority.ts";

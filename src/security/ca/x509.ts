@@ -25,7 +25,7 @@ import {
   type X509CertificateCreateWithKeyParams,
   X509CertificateGenerator,
 } from "@peculiar/x509";
-import type { Role } from "#core/model/role-names";
+import type { Role } from "#core/model/security/role-names";
 import { unitOf } from "#security/permissions/certificate-roles";
 
 /** A certificate with its private key, as PEM. */

@@ -7,7 +7,7 @@ import type { Membership, NodeCalls } from "#cluster";
 import type { DestructionReport, KeyReport } from "#core/api-types/operators";
 import type { Conditions } from "#core/conditions/condition-table";
 import { ServerError } from "#core/errors/index";
-import { findScopeNameProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { allows } from "#core/records/formats";
 import { type DocumentCopies, requireCopiesCurrent } from "#platform/documents/document-copies";
 import { SCHEMA_DOCUMENT_NAME } from "#platform/documents/document-table";
@@ -27,7 +27,7 @@ import {
   type KeyDocument,
   keyRingOf,
   rotateKey,
-} from "./key-book.ts";
+} from "./key-document.ts";
 import type { KeySecrets } from "./key-ring.ts";
 import type { MasterKey } from "./master-key.ts";
 import { keysUnknownError } from "./problems.ts";

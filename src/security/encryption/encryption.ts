@@ -1,7 +1,7 @@
 import type { ServerError } from "#core/errors/index";
 import type { AttemptEvent, ContentOwner } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
-import type { SecretCipher } from "#platform/documents/secret-keeper";
+import type { SecretCipher } from "#platform/documents/secret-encryptor";
 import { ContentDecryptor } from "./decrypt-contents.ts";
 import { decryptedState } from "./decrypted-state.ts";
 import { ContentEncryptor } from "./encrypt-contents.ts";

@@ -1,7 +1,8 @@
 /** Replaces the user contents in messages of the service protocol. */
-import { POOLED_BYTES_MAX, pooledBytes } from "#base/brief-bytes";
+
 import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
+import { POOLED_BYTES_MAX, pooledBytes } from "#base/pooled-bytes";
 import {
   contentTagsOf,
   type Failure,

@@ -9,7 +9,7 @@ import {
   issuerSpellingsOf,
   withoutSlash,
   wrongAudienceError,
-} from "./addressee.ts";
+} from "./audience.ts";
 import { describeClaim, quote } from "./claims.ts";
 import type { ProviderFetch } from "./provider-fetch.ts";
 import type { ProviderSettings } from "./provider-settings.ts";

@@ -1,5 +1,5 @@
 import type { Secret } from "#base/secret";
-import type { RoleRules } from "#core/model/role-names";
+import type { RoleRules } from "#core/model/security/role-names";
 
 /** An identity provider, as the configuration describes it. */
 export interface ProviderSettings {

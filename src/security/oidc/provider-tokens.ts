@@ -3,7 +3,7 @@ import type { Clock } from "#base/clock";
 import { Secret } from "#base/secret";
 import { ServerError } from "#core/errors/index";
 import type { Authenticator, VerifiedIdentity } from "#security/auth/identity";
-import { isForAudience, isFromIssuer } from "./addressee.ts";
+import { isForAudience, isFromIssuer } from "./audience.ts";
 import { shorten } from "./claims.ts";
 import type { IdentityProvider } from "./identity-provider.ts";
 import { hasRole, personOf } from "./person.ts";

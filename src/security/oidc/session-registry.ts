@@ -3,10 +3,10 @@ import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import { Secret } from "#base/secret";
 import { ServerError } from "#core/errors/index";
-import { ROLE_NAMES } from "#core/model/role-names";
+import { ROLE_NAMES } from "#core/model/security/role-names";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import type { Authenticator, RequestCredentials, VerifiedIdentity } from "#security/auth/identity";
-import { createSecret, hashOf, SESSION_SECRET } from "#security/auth/token-book";
+import { createSecret, hashOf, SESSION_SECRET } from "#security/auth/token-list";
 import type { Person } from "./person.ts";
 
 /** A sign-in session as the cluster stores it, without its secret. */

@@ -27,7 +27,7 @@ import { z } from "zod";
 import type { Clock } from "#base/clock";
 import { decodeText } from "#base/decode-text";
 import type { Logger } from "#base/logger";
-import { ThrottledLog } from "#base/occasional-log";
+import { ThrottledLog } from "#base/throttled-log";
 import { ServerError } from "#core/errors/index";
 import { shorten } from "./claims.ts";
 import { clientAuthWith, standardDeviceAnswer } from "./dialects.ts";

@@ -1,5 +1,5 @@
 /** A certificate carries each role as an organizational unit (OU) of its subject. */
-import { ROLE_NAMES, type Role } from "#core/model/role-names";
+import { ROLE_NAMES, type Role } from "#core/model/security/role-names";
 
 const PREFIX = "stet-role:";
 

@@ -10,9 +10,13 @@ import {
   type RestrictedRoleRule,
   type Role,
   type RoleRules,
-} from "#core/model/role-names";
-import { describeRestrictions, type TokenRestrictions, uniteRestrictions } from "./limits.ts";
+} from "#core/model/security/role-names";
 import { mayUse, seesEverything, seesPayloads } from "./roles.ts";
+import {
+  describeRestrictions,
+  type TokenRestrictions,
+  uniteRestrictions,
+} from "./token-restrictions.ts";
 
 export type { AccessRights, RestrictedRole };
 

@@ -1,5 +1,5 @@
 import type { Operation, OperationPort, OperationSubject } from "#base/operation";
-import { ROLE_NAMES, type Role } from "#core/model/role-names";
+import { ROLE_NAMES, type Role } from "#core/model/security/role-names";
 
 /** The permissions of a role. */
 interface RoleDefinition {

@@ -1,6 +1,6 @@
-import type { Role } from "#core/model/role-names";
-import type { TokenRestrictions } from "./limits.ts";
+import type { Role } from "#core/model/security/role-names";
 import { seesEverything, seesPayloads } from "./roles.ts";
+import type { TokenRestrictions } from "./token-restrictions.ts";
 
 /** The data that a client may see. */
 export interface ClientView {

@@ -5,7 +5,7 @@ import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import { Secret } from "#base/secret";
 import { ServerError } from "#core/errors/index";
-import type { SecretEncryptor } from "#platform/documents/secret-keeper";
+import type { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import { SIGNED_TOKEN_PREFIX, type SignedGrant } from "./grant.ts";
 import { decodeShortGrant, encodeShortGrant } from "./short-grant.ts";

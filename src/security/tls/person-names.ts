@@ -1,6 +1,6 @@
 import type { PeerCertificate, TLSSocket } from "node:tls";
 import type { ConnectionTrust } from "#cluster";
-import type { RolesByName } from "#core/model/role-names";
+import type { RolesByName } from "#core/model/security/role-names";
 import { rolesIn } from "#security/permissions/certificate-roles";
 import { matchRights } from "#security/permissions/grants";
 import { namesOf, SERVER_PURPOSE } from "./trust.ts";

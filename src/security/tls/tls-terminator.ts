@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { systemScheduler } from "#async/timers";
-import type { ClientCertificate } from "#platform/listener/connection-facts";
+import type { ClientCertificate } from "#platform/listener/connection-info";
 import { unread } from "#platform/listener/http2-connection";
 import type { PortTls } from "#platform/listener/listener";
 import type { Certificates } from "./certificates.ts";

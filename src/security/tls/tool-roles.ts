@@ -3,7 +3,7 @@ import type { Duplex } from "node:stream";
 import { type PeerCertificate, TLSSocket } from "node:tls";
 import { fitsPattern } from "#base/fits-pattern";
 import type { Operation } from "#base/operation";
-import type { Role, RolesByName } from "#core/model/role-names";
+import type { Role, RolesByName } from "#core/model/security/role-names";
 import { rolesIn } from "#security/permissions/certificate-roles";
 import { matchRights } from "#security/permissions/grants";
 import { mayUse, rolesFor } from "#security/permissions/roles";

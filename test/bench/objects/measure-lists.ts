@@ -1,7 +1,7 @@
 /** The CPU time of a page of 50, by `ObjectLists` on the store of a node that does not run. */
 import process from "node:process";
 import { encodeJson } from "#base/json-bytes";
-import { parseIndex } from "#core/model/object-settings";
+import { parseIndex } from "#core/model/services/object-settings";
 import type { KeyValueEngine } from "#engine";
 import { equalPartitionOf } from "#partitioning";
 import { type ListInspectorOptions, listInspector } from "#runtime/objects/list-inspector";

@@ -1,16 +1,13 @@
 /** Fills the store of a node that does not run with objects, as its partitions would have. */
 import { encodeJson } from "#base/json-bytes";
 import { instanceOf } from "#core/model/index";
-import { fieldReader } from "#core/model/object-settings";
+import { fieldReader } from "#core/model/services/object-settings";
 import { NEWEST_FORMAT } from "#core/records/formats";
 import type { CataloguedService } from "#core/state-machine/objects/catalogue";
 import { type KeyValueEngine, WriteBatch } from "#engine";
 import { equalPartitionOf } from "#partitioning";
-import { createCacheBudgets } from "#runtime/partition-store/cache-budgets";
-import { CATALOGUED_SERVICES } from "#runtime/partition-store/catalogue-rows";
-import { instanceFormat } from "#runtime/partition-store/formats";
+import { createCacheBudgets } from "#runtime/partition-store/cache/cache-budgets";
 import { instancePartitionKey, PartitionStore } from "#runtime/partition-store/index";
-import { ALL_SCOPES, entryKey, fieldPrefix, positionOf } from "#runtime/partition-store/index-keys";
 import {
   concat,
   instancePrefix,
@@ -19,8 +16,16 @@ import {
   textKey,
   uint64Key,
 } from "#runtime/partition-store/keys";
-import { KnownScopes } from "#runtime/partition-store/known-scopes";
-import { prefixOf } from "#runtime/partition-store/row-layout";
+import { CATALOGUED_SERVICES } from "#runtime/partition-store/rows/catalogue-rows";
+import {
+  ALL_SCOPES,
+  entryKey,
+  fieldPrefix,
+  positionOf,
+} from "#runtime/partition-store/rows/index-keys";
+import { KnownScopes } from "#runtime/partition-store/rows/known-scopes";
+import { instanceFormat } from "#runtime/partition-store/rows/row-formats";
+import { prefixOf } from "#runtime/partition-store/tables/row-layout";
 import { COUNT_KEY, SERVICES } from "../deployment/services.ts";
 
 /** Of a server with default settings. */

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { Producer, stringSerializers } from "@platformatic/kafka";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { ProducerPool } from "#connectors/kafka/client/sender";
+import { ProducerPool } from "#connectors/kafka/client/producer-pool";
 import type { KafkaMessage, KafkaProperties } from "#connectors/kafka/index";
 import type { AwsHost } from "#platform/aws/index";
 import { AddressRules, ProxyRules, proxySettingsOf } from "#platform/outbound/index";

@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { RequestIdentity } from "#runtime/invoker/request-identity";
+import { RequestIdentity } from "#runtime/invoker/execution/request-identity";
 import { copyBuild } from "../../fixtures/build-copy.ts";
 import { explainUsage, readFlags, UsageError, wholeNumber } from "../../fixtures/usage-error.ts";
 import { Server } from "../conformance/support/server.ts";

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { ALL_ROUTES, type QueryRunner } from "#api/admin/index";
-import { ROLE_NAMES, type Role } from "#core/model/role-names";
-import type { TokenRestrictions } from "#security/permissions/limits";
+import { ROLE_NAMES, type Role } from "#core/model/security/role-names";
 import { mayUse } from "#security/permissions/roles";
+import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 import { type AdminHarness, startAdmin } from "./admin-harness.ts";
 
 const TOKENS = "/stet/access/tokens";

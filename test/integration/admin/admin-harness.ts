@@ -18,7 +18,7 @@ import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
 import { ContentCaches } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
-import { SecretEncryptor } from "#platform/documents/secret-keeper";
+import { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import type { DocumentStore, StoredDocument } from "#platform/documents/versioned-document";
 import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";

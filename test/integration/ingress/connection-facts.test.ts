@@ -7,7 +7,7 @@ import { Http1Server } from "#api/ingress/http1/http1-server";
 import { Http2Server } from "#api/ingress/http2/http2-server";
 import { NodeHttp2Server } from "#api/ingress/transport/node-http2-server";
 import { ByteBudget } from "#async/byte-budget";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";
 import type { ServerExchange } from "#platform/listener/server-exchange";

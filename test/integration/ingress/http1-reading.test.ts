@@ -10,7 +10,7 @@ import { ByteBudget } from "#async/byte-budget";
 import type { ConnectionAcceptor } from "#platform/listener/connection-server";
 import { Listener } from "#platform/listener/listener";
 import type { ServerExchange } from "#platform/listener/server-exchange";
-import { StartupServer } from "#platform/listener/waiting-room";
+import { StartupServer } from "#platform/listener/startup-server";
 import { FAKE_CLOCK } from "../../unit/api/ingress/support.ts";
 
 const OK = { status: 200, headers: [], body: Buffer.from("ok") };

@@ -7,7 +7,7 @@ import { backgroundScheduler } from "#async/timers";
 import { readPage } from "#core/state-machine/streams/read-page";
 import type { StreamHead } from "#core/state-machine/streams/stream-rows";
 import { eventually } from "#fixtures/eventually";
-import { SecretEncryptor } from "#platform/documents/secret-keeper";
+import { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import { Authorizer } from "#security/auth/authorizer";
 import { SigningKeys } from "#security/signing/signing-keys";
 import { FAKE_CLOCK, FakeLogger, FakeRandom } from "../../unit/api/ingress/support.ts";

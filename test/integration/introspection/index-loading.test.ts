@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import type { EngineConnection } from "#api/introspection/engine/engine-connection";
 import { QueryEngine } from "#api/introspection/engine/query-engine";
-import { RowCache } from "#api/introspection/lists/kept-rows";
+import { RowCache } from "#api/introspection/lists/row-cache";
 import { type RowSource, timeAt } from "#api/introspection/lists/row-source";
 import { bucketsUntil, readMinutes, sumByBucket } from "#api/introspection/lists/timeline";
 import { sqlIndexPaths, withCompanions } from "#api/introspection/sql-index/index-paths";
@@ -16,7 +16,7 @@ import { SqlIndex } from "#api/introspection/sql-index/sql-index";
 import { encode } from "#base/wire-codec";
 import { statusCodec } from "#core/records/row-codec";
 import { objectTarget } from "#fixtures/partition-commands";
-import { ChangeWriter } from "#runtime/partition/feed/change-buffer";
+import { ChangeWriter } from "#runtime/partition/sql-index-feed/change-buffer";
 
 const MIB = 1024 * 1024;
 const EMPTY = new Uint8Array(0);

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { ConnectionAcceptor } from "#platform/listener/connection-server";
 import { Listener } from "#platform/listener/listener";
 import { Journal } from "../cluster/transport/transport-harness.ts";

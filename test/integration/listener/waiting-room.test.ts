@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 
 import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";
-import { StartupServer } from "#platform/listener/waiting-room";
+import { StartupServer } from "#platform/listener/startup-server";
 
 interface Answer {
   readonly status: number | undefined;

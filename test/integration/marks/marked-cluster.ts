@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as restate from "@restatedev/restate-sdk";
 import { expect } from "vitest";
-import { ROLE_NAMES } from "#core/model/role-names";
+import { ROLE_NAMES } from "#core/model/security/role-names";
 import { eventually } from "#fixtures/eventually";
 import { AUDIENCE, startIdentityProvider } from "#fixtures/identity-provider";
 import { NodeProcess } from "#fixtures/node-process";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { ROLE_NAMES } from "#core/model/role-names";
+import { ROLE_NAMES } from "#core/model/security/role-names";
 import { PATIENTLY } from "#fixtures/webhooks";
 import { findMarks } from "./find-marks.ts";
 import {

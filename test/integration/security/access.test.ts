@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { ALL_ROUTES } from "#api/admin/index";
 import { BUILT_IN_METHODS } from "#api/ingress/grpc/built-in-methods";
 import type { Operation } from "#base/operation";
-import { ROLE_NAMES, type Role } from "#core/model/role-names";
+import { ROLE_NAMES, type Role } from "#core/model/security/role-names";
 import { eventually } from "#fixtures/eventually";
 import { findServerPorts } from "#fixtures/free-ports";
 import { EMPTY_MESSAGE, GRPC_WEB, grpcStatusOf } from "#fixtures/grpc-web-status";

@@ -1,7 +1,7 @@
 // A token with limits reaches nothing of other tenants through groups, limits and rules.
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { LimitUsage } from "#core/api-types/limits";
+import type { LimitUsage } from "#core/api-types/limit-usage";
 import { outputOf } from "#fixtures/run-built";
 import { exchange, PATIENTLY } from "#fixtures/webhooks";
 import { startLinkedNode } from "./linked-node.ts";

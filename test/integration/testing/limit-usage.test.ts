@@ -1,7 +1,7 @@
 // What people see of limits: why calls wait and for how long, and what is in use.
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { LimitUsage } from "#core/api-types/limits";
+import type { LimitUsage } from "#core/api-types/limit-usage";
 import type { Outlook } from "#core/api-types/overview";
 import type { InvocationView } from "#core/api-types/views";
 import { RestateContainer, TestServer } from "#libraries/testing/index";

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as restate from "@restatedev/restate-sdk";
 import { expect } from "vitest";
-import type { LimitUsage, RuleUse } from "#core/api-types/limits";
+import type { LimitUsage, RuleUse } from "#core/api-types/limit-usage";
 import { eventually, PATIENCE_MS } from "#fixtures/eventually";
 import { NodeProcess } from "#fixtures/node-process";
 import { outputOf } from "#fixtures/run-built";

@@ -120,7 +120,7 @@ export class SimCluster {
     }
     if (this.#environment.kafka !== undefined) {
       await import("#platform/aws/index");
-      await import("#connectors/kafka/client/sender");
+      await import("#connectors/kafka/client/producer-pool");
       await import("#connectors/kafka/consumer/kafka-source");
       await import("#connectors/change-feed/change-feed");
     }

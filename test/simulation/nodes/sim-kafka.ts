@@ -6,7 +6,7 @@ import {
   ResponseError,
 } from "@platformatic/kafka";
 import { NO_TOPIC_ID } from "#connectors/kafka/client/brokers";
-import { FETCH_SINCE } from "#connectors/kafka/client/fetch-answer";
+import { FETCH_SINCE } from "#connectors/kafka/client/fetch-response";
 import { EARLIEST, LATEST } from "#connectors/kafka/client/offsets";
 import type {
   BrokerAddress,

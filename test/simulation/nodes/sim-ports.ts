@@ -4,7 +4,7 @@ import type { Admin } from "#api/admin/index";
 import type { Ingress } from "#api/ingress/index";
 import type { Abandonable } from "#base/abandonable";
 import type { NodePorts } from "#node/world";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import { addressOf } from "./sim-node-transport.ts";
 
 /** A request as clients make it. */

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { SLOTS } from "#runtime/partition-store/flow-rows";
+import { SLOTS } from "#runtime/partition-store/rows/flow-rows";
 import {
   BLOCKS,
   CLAIMS,
@@ -9,8 +9,8 @@ import {
   NODES,
   QUEUED,
   TICKETS,
-} from "#runtime/partition-store/limit-rows";
-import type { RowLayout } from "#runtime/partition-store/row-layout";
+} from "#runtime/partition-store/rows/limit-rows";
+import type { RowLayout } from "#runtime/partition-store/tables/row-layout";
 import { withSeededKeys } from "../features/seeded-crypto.ts";
 import { findUnrest, leaderOf } from "../nodes/node-checks.ts";
 import type { NodeSimulationOptions } from "../nodes/node-simulation.ts";

@@ -3,7 +3,7 @@
  * time, an operator or its own budget can bring, or for a key, child or kept slot of such a call.
  * The admin API says what each call waits for, and the ledger has to bear that out.
  */
-import type { LimitUsage } from "#core/api-types/limits";
+import type { LimitUsage } from "#core/api-types/limit-usage";
 import type { InvocationView, WaitingFor } from "#core/api-types/views";
 import type { InvocationId } from "#core/model/index";
 import { isPossible, matesOf, mayBeStopped, noteOutcome, send } from "./client.ts";

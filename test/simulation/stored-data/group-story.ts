@@ -1,5 +1,5 @@
 /** The chapter of the story in which calls are debounced, batched and kept from overlapping. */
-import type { FlowTexts } from "#core/model/flow-metadata";
+import type { FlowTexts } from "#core/model/flow/flow-metadata";
 import {
   type CallFlow,
   type CallGroup,

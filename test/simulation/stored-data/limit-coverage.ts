@@ -21,8 +21,8 @@ import type { WaitRule } from "#core/state-machine/flow-control/wait-rule";
 import type { GroupJoinRequest, SourceOrder } from "#core/state-machine/groups/group-row";
 import type { Command, CommandOf, GroupMember } from "#core/state-machine/index";
 import type { TestPartition } from "#fixtures/partition";
-import { GROUPS } from "#runtime/partition-store/group-rows";
-import { BLOCKS, CLAIMS } from "#runtime/partition-store/limit-rows";
+import { GROUPS } from "#runtime/partition-store/rows/group-rows";
+import { BLOCKS, CLAIMS } from "#runtime/partition-store/rows/limit-rows";
 
 /** The fields that may be missing or empty. */
 type Sparse<T> = {

@@ -20,7 +20,7 @@ import {
   suspend,
   target,
 } from "#fixtures/partition-commands";
-import { CLAIMS } from "#runtime/partition-store/limit-rows";
+import { CLAIMS } from "#runtime/partition-store/rows/limit-rows";
 import { groupsOfKeys, recordsInOrder } from "./group-story.ts";
 import { LoopedPartition } from "./looped-partition.ts";
 import { stuckCalls } from "./stuck-story.ts";

@@ -64,7 +64,7 @@ const CALLS: readonly Limit[] = [
   ],
   [
     "scope, and each part of a limit key, in characters",
-    ["src/core/model/scope-name.ts", "VALUE_BYTES_MAX"],
+    ["src/core/model/ids/scope-name.ts", "VALUE_BYTES_MAX"],
     "INVALID_ARGUMENT",
   ],
   [
@@ -86,7 +86,7 @@ const HANDLERS: readonly Limit[] = [
   ],
   [
     "waiting invocations of a service in memory, on one node",
-    ["src/runtime/invoker/limits.ts", "WAITING_MAX"],
+    ["src/runtime/invoker/resource-limits.ts", "WAITING_MAX"],
     "they [wait on disk](sizing.md#long-queues)",
   ],
   [
@@ -118,32 +118,32 @@ const HANDLERS: readonly Limit[] = [
   ["how long results and journals are kept", "default-journal-retention", "they are deleted"],
 ];
 const FLOW_CONTROL: readonly Limit[] = [
-  ["rules", ["src/runtime/schema/rule-book.ts", "RULES_MAX"], "RULE_BOOK_FULL"],
+  ["rules", ["src/runtime/schema/rule-document.ts", "RULES_MAX"], "RULE_BOOK_FULL"],
   [
     "budgets with a time zone, in all rules",
-    ["src/runtime/schema/rule-book.ts", "ZONED_BUDGETS_MAX"],
+    ["src/runtime/schema/rule-document.ts", "ZONED_BUDGETS_MAX"],
     "RULE_BOOK_FULL",
   ],
   [
     "rates, budgets or words for backing off in one rule",
-    ["src/core/model/flow-settings.ts", "FLOW_LIST_MAX"],
+    ["src/core/model/flow/flow-settings.ts", "FLOW_LIST_MAX"],
     "the rule is refused",
   ],
   [
     "count of a rate or budget",
-    ["src/core/model/rate-text.ts", "FLOW_COUNT_MAX"],
+    ["src/core/model/flow/rate-text.ts", "FLOW_COUNT_MAX"],
     "the rule is refused",
   ],
-  ["weight", ["src/core/model/flow-settings.ts", "WEIGHT_MAX"], "the rule is refused"],
+  ["weight", ["src/core/model/flow/flow-settings.ts", "WEIGHT_MAX"], "the rule is refused"],
   [
     "parts of a limit",
-    ["src/core/model/flow-metadata.ts", "LIMIT_COMPONENTS_MAX"],
+    ["src/core/model/flow/flow-metadata.ts", "LIMIT_COMPONENTS_MAX"],
     "it is refused",
   ],
-  ["units in a cost", ["src/core/model/flow-metadata.ts", "UNITS_MAX"], "it is refused"],
+  ["units in a cost", ["src/core/model/flow/flow-metadata.ts", "UNITS_MAX"], "it is refused"],
   [
     "characters of a template",
-    ["src/core/model/call-template.ts", "TEMPLATE_LENGTH_MAX"],
+    ["src/core/model/flow/call-template.ts", "TEMPLATE_LENGTH_MAX"],
     "it is refused",
   ],
   [
@@ -153,12 +153,12 @@ const FLOW_CONTROL: readonly Limit[] = [
   ],
   [
     "parameter of `acquire` or `release`",
-    ["src/runtime/invoker/permit-request.ts", "PARAMETER_BYTES_MAX"],
+    ["src/runtime/invoker/limits/permit-request.ts", "PARAMETER_BYTES_MAX"],
     "it fails with 400",
   ],
   [
     "time for which one error closes a limit",
-    ["src/runtime/invoker/invocation-limits.ts", "RETRY_AFTER_MS_MAX"],
+    ["src/runtime/invoker/limits/invocation-limits.ts", "RETRY_AFTER_MS_MAX"],
     "the delay is shortened",
   ],
 ];
@@ -207,10 +207,10 @@ const SUBSCRIPTIONS: readonly Limit[] = [
 const EVENTS: readonly Limit[] = [
   [
     "destinations",
-    ["src/connectors/events/event-book.ts", "DESTINATIONS_MAX"],
+    ["src/connectors/events/events-document.ts", "DESTINATIONS_MAX"],
     "EVENT_SETTINGS_FULL",
   ],
-  ["event rules", ["src/connectors/events/event-book.ts", "RULES_MAX"], "EVENT_SETTINGS_FULL"],
+  ["event rules", ["src/connectors/events/events-document.ts", "RULES_MAX"], "EVENT_SETTINGS_FULL"],
   [
     "a result in the event of a rule",
     ["src/core/state-machine/event-rules.ts", "RESULT_BYTES_MAX"],
@@ -252,23 +252,23 @@ const ADMIN: readonly Limit[] = [
   ],
   [
     "reads of over 1 KiB that wait to be parsed",
-    ["src/platform/listener/body-turns.ts", "WAITING_MAX"],
+    ["src/platform/listener/body-throttle.ts", "WAITING_MAX"],
     "TOO_MANY_REQUESTS",
   ],
   [
     "such requests that need no token, as to sign in",
-    ["src/platform/listener/body-turns.ts", "STRANGERS_MAX"],
+    ["src/platform/listener/body-throttle.ts", "STRANGERS_MAX"],
     "TOO_MANY_REQUESTS",
   ],
   ["a file that a command reads", ["src/cli/read-input.ts", "FILE_BYTES_MAX"], "it is refused"],
   [
     "what a search looks at, of each input and result",
-    ["src/runtime/partition/feed/told-rows.ts", "SEARCHED_BYTES_MAX"],
+    ["src/runtime/partition/sql-index-feed/index-rows.ts", "SEARCHED_BYTES_MAX"],
     "the rest is not found",
   ],
   [
     "business fields of a service",
-    ["src/core/model/about-fields.ts", "ABOUT_FIELDS_MAX"],
+    ["src/core/model/json/about-fields.ts", "ABOUT_FIELDS_MAX"],
     "the others are not shown",
   ],
   [
@@ -351,12 +351,12 @@ const ADMIN: readonly Limit[] = [
   ],
   [
     "budgets with a time zone",
-    ["src/runtime/schema/rule-book.ts", "ZONED_BUDGETS_MAX"],
+    ["src/runtime/schema/rule-document.ts", "ZONED_BUDGETS_MAX"],
     "RULE_BOOK_FULL",
   ],
   [
     "queues that are paused",
-    ["src/runtime/schema/rule-book.ts", "PAUSED_QUEUES_MAX"],
+    ["src/runtime/schema/rule-document.ts", "PAUSED_QUEUES_MAX"],
     "RULE_BOOK_FULL",
   ],
   [
@@ -414,7 +414,7 @@ const EXPIRY: readonly Limit[] = [
 const STREAMS: readonly Limit[] = [
   ["an append", "streams.max-append-size", "PAYLOAD_TOO_LARGE"],
   ["a stream", "streams.max-stream-size", "STREAM_FULL"],
-  ["its name, in bytes", ["src/core/model/stream.ts", "NAME_BYTES_MAX"], "INVALID_PATH"],
+  ["its name, in bytes", ["src/core/model/streams/stream.ts", "NAME_BYTES_MAX"], "INVALID_PATH"],
   ["its producers", "streams.max-producers", "STREAM_FULL"],
   [
     "`Producer-Id` and `Stream-Seq`, in characters",
@@ -454,7 +454,7 @@ const BACKUPS: readonly Limit[] = [
   ],
   [
     "attempts of one backup",
-    ["src/backup/backups/backup-keeper.ts", "ATTEMPTS_MAX"],
+    ["src/backup/backups/backup-controller.ts", "ATTEMPTS_MAX"],
     "BACKUP_NOT_COMPLETED",
   ],
   [
@@ -469,10 +469,14 @@ const [LISTS, QUERY, SCAN] = ["object-lists", "read-query", "list-inspector"].ma
 ) as [string, string, string];
 
 const OBJECT_LISTS: readonly Limit[] = [
-  ["fields of an index", ["src/core/model/about-fields.ts", "ABOUT_FIELDS_MAX"], "it is refused"],
+  [
+    "fields of an index",
+    ["src/core/model/json/about-fields.ts", "ABOUT_FIELDS_MAX"],
+    "it is refused",
+  ],
   [
     "characters of a text in an index",
-    ["src/core/model/object-settings.ts", "TEXT_LENGTH_MAX"],
+    ["src/core/model/services/object-settings.ts", "TEXT_LENGTH_MAX"],
     "a hash replaces the rest",
   ],
   ["a query", [QUERY, "QUERY_BYTES_MAX"], "it is refused"],

@@ -1,9 +1,9 @@
 import { backupFamilies } from "#platform/telemetry/families/backups";
 import { changeFeedFamilies } from "#platform/telemetry/families/change-feed";
 import { eventFamilies } from "#platform/telemetry/families/events";
+import { flowControlFamilies } from "#platform/telemetry/families/flow-control";
 import { ingressFamilies } from "#platform/telemetry/families/ingress";
 import { connectionFamilies, invokerFamilies } from "#platform/telemetry/families/invoker";
-import { flowControlFamilies } from "#platform/telemetry/families/limits";
 import { logFamilies, metadataFamilies, raftFamilies } from "#platform/telemetry/families/log";
 import { nodeFamilies } from "#platform/telemetry/families/node";
 import { partitionFamilies } from "#platform/telemetry/families/partition";

@@ -6,7 +6,7 @@ import type {
   ReplacedAuthority,
 } from "#core/api-types/access";
 import { ServerError } from "#core/errors/index";
-import { ROLE_NAMES } from "#core/model/role-names";
+import { ROLE_NAMES } from "#core/model/security/role-names";
 import { allows } from "#core/records/formats";
 import { requireCopiesCurrent } from "#platform/documents/document-copies";
 import type { CertificateService } from "#security/ca/certificate-service";

@@ -6,7 +6,7 @@ import type { FeedUserSettings } from "#connectors/change-feed/settings";
 import type { PageEnd } from "#core/api-types/change-feed";
 import { ServerError } from "#core/errors/index";
 import { STORE_URLS } from "#platform/config/index";
-import { feedAuditFields } from "#security/audit/facts";
+import { feedAuditFields } from "#security/audit/audit-fields";
 import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";
 import { toAdminError } from "../error-mapping.ts";

@@ -6,7 +6,7 @@ import type { StatusReply } from "#cluster";
 import type { ClusterHealth, ClusterOverview } from "#core/api-types/server";
 import { findPause, viewCluster } from "#core/cluster-status/index";
 import { type ErrorCode, findErrorDefinition } from "#core/errors/index";
-import { toolAuditFields } from "#security/audit/tool-facts";
+import { toolAuditFields } from "#security/audit/tool-audit-fields";
 import { AdminError } from "../admin-error.ts";
 import { type Route, route } from "../route.ts";
 

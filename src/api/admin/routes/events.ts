@@ -18,7 +18,7 @@ import type {
   EventRuleList,
 } from "#core/api-types/events";
 import { eventServiceOf, isEventService } from "#core/model/index";
-import { urlOriginOf } from "#security/audit/facts";
+import { urlOriginOf } from "#security/audit/audit-fields";
 import { invalidField, serviceNotFound } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { parseExpiresAfter } from "#core/model/object-settings";
+import { parseExpiresAfter } from "#core/model/services/object-settings";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 import { AdminError, invalidField } from "../admin-error.ts";
 import { forecastExpiry } from "../expiry-forecast.ts";

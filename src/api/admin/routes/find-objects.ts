@@ -3,7 +3,7 @@ import { z } from "zod";
 import type { ObjectListWithFields } from "#core/api-types/object-lists";
 import type { ListRange, ObjectLists } from "#runtime/objects/object-lists";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
-import { describeListRefusal, mayList } from "#security/permissions/limits";
+import { describeListRefusal, mayList } from "#security/permissions/token-restrictions";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { routeWith } from "../route.ts";

@@ -10,7 +10,7 @@ import { additionalHeadersSchema, connectionOf } from "../deployment-request.ts"
 import { discoverDeployment } from "../discovery.ts";
 import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
 import { routeWith } from "../route.ts";
-import { connectionAuditDetails } from "../route-facts.ts";
+import { connectionAuditDetails } from "../route-audit-details.ts";
 import { requireRulesApplied } from "./rules.ts";
 
 export interface ImportServices {

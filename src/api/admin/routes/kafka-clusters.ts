@@ -6,7 +6,7 @@ import { findIneffectiveProperties, type GuardedKafkaCluster } from "#connectors
 import { subscriptionBody } from "#connectors/subscriptions/describe";
 import { AdminError } from "../admin-error.ts";
 import { routeWith } from "../route.ts";
-import { kafkaAuditDetails } from "../route-facts.ts";
+import { kafkaAuditDetails } from "../route-audit-details.ts";
 import type { ChangeFeedServices } from "./change-feed.ts";
 import type { EventServices } from "./events.ts";
 import type { SubscriptionServices } from "./subscriptions.ts";

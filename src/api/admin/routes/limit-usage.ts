@@ -1,7 +1,7 @@
 import { z } from "zod";
-import type { LevelUse, LimitUsage, RuleHistory, RuleUse } from "#core/api-types/limits";
+import type { LevelUse, LimitUsage, RuleHistory, RuleUse } from "#core/api-types/limit-usage";
+import { hashPattern } from "#core/model/flow/rule-pattern";
 import { formatTime } from "#core/model/index";
-import { hashPattern } from "#core/model/rule-pattern";
 import { findSharedLimits } from "#runtime/calls/shared-limits";
 import {
   HISTORY_STEP_MS,
@@ -10,8 +10,8 @@ import {
   RuleUses,
   type Stall,
 } from "#runtime/partition/index";
-import { isWithinRestrictions } from "#security/permissions/limits";
-import { seesLimit } from "#security/permissions/rule-limits";
+import { seesLimit } from "#security/permissions/rule-visibility";
+import { isWithinRestrictions } from "#security/permissions/token-restrictions";
 import { viewOf } from "#security/permissions/view";
 import type { AdminServices } from "../admin-services.ts";
 import { routeWith } from "../route.ts";

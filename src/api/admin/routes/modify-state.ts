@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { StateWritten } from "#core/api-types/views";
+import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { keyedPartitionKey, scopePartitionKey, stateVersion } from "#core/model/index";
-import { findScopeNameProblem } from "#core/model/scope-name";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import { callerOf } from "#runtime/partition/index";
 import { describeMissingScope, lacksScope } from "#runtime/schema/scope-rule";

@@ -12,7 +12,7 @@ import type { InvocationSelection } from "../bulk/selection.ts";
 import { type MakeOperationRequest, runInvocationOperation, VERBS } from "../bulk/verbs.ts";
 import { deploymentChoiceOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
-import { printFilter } from "../route-facts.ts";
+import { printFilter } from "../route-audit-details.ts";
 
 const PATH = "/stet/operations";
 const IDS_MAX = 10_000;

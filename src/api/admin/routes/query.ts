@@ -18,7 +18,7 @@ export const query = route({
   errors: [400, 422, 500, 503],
   bodySize: "text",
   records: async ({ body }) => {
-    const { summarizeForAudit } = await import("#api/introspection/what-is-read");
+    const { summarizeForAudit } = await import("#api/introspection/audit-summary");
     return { ...(await summarizeForAudit(body.query)) };
   },
 

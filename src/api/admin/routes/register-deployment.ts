@@ -18,7 +18,7 @@ import { withMissedCalls } from "../missed-calls.ts";
 import { releaseOptionsOf, releaseSchema } from "../release-request.ts";
 import { requireReplay } from "../replay-check.ts";
 import { type RouteReply, route } from "../route.ts";
-import { connectionAuditDetails } from "../route-facts.ts";
+import { connectionAuditDetails } from "../route-audit-details.ts";
 
 type Outcome = Awaited<ReturnType<AdminServices["registry"]["registerDeployment"]>>;
 

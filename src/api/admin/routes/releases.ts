@@ -5,7 +5,7 @@
 import { z } from "zod";
 import type { ReleaseList, ReleaseReply } from "#core/api-types/releases";
 import { describeRelease } from "#runtime/releases/describe-release";
-import type { ReleaseController } from "#runtime/releases/release-keeper";
+import type { ReleaseController } from "#runtime/releases/release-controller";
 import { isRunning, type Release } from "#runtime/schema/release";
 import {
   adjustRelease,

@@ -6,7 +6,7 @@ import { discoverDeployment } from "../discovery.ts";
 import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
 import { checkReplay, REPLAYED_CALLS, type ReplayCheck } from "../replay-check.ts";
 import { route } from "../route.ts";
-import { addressWithoutQuery, connectionAuditDetails } from "../route-facts.ts";
+import { addressWithoutQuery, connectionAuditDetails } from "../route-audit-details.ts";
 
 const SAMPLE_MAX = 10_000;
 const IDS_MAX = 1_000;

@@ -5,7 +5,7 @@
 import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";
 import type { RouteReply, RouteRequest } from "../route.ts";
-import { type LiveQuery, matchesIfNoneMatch } from "../views/live-answers.ts";
+import { type LiveQuery, matchesIfNoneMatch } from "../views/live-responses.ts";
 
 const WAIT_MS_MAX = 60_000;
 

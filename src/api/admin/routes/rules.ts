@@ -1,8 +1,8 @@
 import { z } from "zod";
 import type { PausedQueues } from "#core/api-types/server";
 import { ServerError } from "#core/errors/index";
+import { findWrittenPatternProblem, hashPattern } from "#core/model/flow/rule-pattern";
 import { type PartialRuleLimits, queueNumberIn } from "#core/model/index";
-import { findWrittenPatternProblem, hashPattern } from "#core/model/rule-pattern";
 import {
   type FlowRule,
   findPatternProblem,

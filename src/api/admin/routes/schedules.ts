@@ -17,7 +17,7 @@ import {
   putSchedule,
   scheduleContextOf,
 } from "../schedules/stored-schedules.ts";
-import { applyWithProgress, NDJSON_CONTENT_TYPE } from "../schedules/tell-progress.ts";
+import { applyWithProgress, NDJSON_CONTENT_TYPE } from "../schedules/stream-progress.ts";
 
 const PATH = "/stet/schedules/{name}";
 const PAGE_DEFAULT = 100;

@@ -7,7 +7,7 @@ import {
   SERVICE_SETTINGS,
   type SettingValue,
 } from "#core/model/index";
-import { PERSISTENT_SETTINGS } from "#core/model/object-settings";
+import { PERSISTENT_SETTINGS } from "#core/model/services/object-settings";
 import { currentReports, type SchemaSnapshot, ServiceReports } from "#runtime/schema/index";
 import type { Identity } from "#security/auth/identity";
 import { viewOf } from "#security/permissions/view";

@@ -14,7 +14,7 @@ import { withMissedCalls } from "../missed-calls.ts";
 import { deploymentIdOf } from "../path-parameters.ts";
 import { requireReplay } from "../replay-check.ts";
 import { type RouteReply, type RouteRequest, route } from "../route.ts";
-import { connectionAuditDetails } from "../route-facts.ts";
+import { connectionAuditDetails } from "../route-audit-details.ts";
 
 const bodySchema = z.object({
   uri: z.string().nullish().describe("New address"),

@@ -5,7 +5,7 @@ import { formatTime, instanceOf, keyedPartitionKey, scopePartitionKey } from "#c
 import type { SchemaRegistry } from "#runtime/schema/index";
 import { AdminError, serviceNotFound } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { parsePageCursor, printPageCursor } from "../page-place.ts";
+import { parsePageCursor, printPageCursor } from "../page-cursor.ts";
 import { queryNumber } from "../request-body.ts";
 import { route } from "../route.ts";
 import { queryPartition } from "../views/inspectors.ts";

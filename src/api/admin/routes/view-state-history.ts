@@ -4,8 +4,8 @@ import { AdminError } from "../admin-error.ts";
 import { invocationIdOf } from "../path-parameters.ts";
 import { queryNumber } from "../request-body.ts";
 import { route } from "../route.ts";
-import { searchInvocations } from "../views/find-runs.ts";
 import { queryPartition } from "../views/inspectors.ts";
+import { searchInvocations } from "../views/search-invocations.ts";
 import { encodedJsonReply, readInvocation, unknownInvocation } from "./view-invocation.ts";
 
 /** Maximum invocations of the same key that are read on each side of the requested invocation. */

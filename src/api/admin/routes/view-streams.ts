@@ -12,6 +12,7 @@ import type {
   StreamList,
   StreamMessagePage,
 } from "#core/api-types/streams";
+import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import {
   formatOffset,
   type InvocationId,
@@ -25,13 +26,12 @@ import {
   scopePartitionKey,
   streamIdOf,
 } from "#core/model/index";
-import { findScopeNameProblem } from "#core/model/scope-name";
-import { splitMessages } from "#core/model/split-messages";
+import { splitMessages } from "#core/model/streams/split-messages";
 import { allows } from "#core/records/formats";
 import { notFound } from "#core/state-machine/streams/stream-edit";
 import { outsideLimits } from "#runtime/partition/index";
 import type { ReadAppend, StreamRead, StreamService } from "#runtime/streams/stream-service";
-import { seesStream } from "#security/permissions/stream-limits";
+import { seesStream } from "#security/permissions/stream-visibility";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";

@@ -1,6 +1,7 @@
 import { parseDurationMs } from "#base/duration";
 import { DurationError } from "#base/duration-error";
 import { printJson, splitObject } from "#base/json-text";
+import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import {
   DUE_PLACEHOLDER,
   type Header,
@@ -8,7 +9,6 @@ import {
   type ScheduledCallee,
   type ScheduleTiming,
 } from "#core/model/index";
-import { findScopeNameProblem } from "#core/model/scope-name";
 import { dueAfter, findCronProblem, parseLocalTime } from "#core/schedules/index";
 import { parseDateMs } from "#platform/parse-date";
 import { findFlow } from "#runtime/calls/call-flow";

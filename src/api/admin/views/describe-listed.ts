@@ -15,7 +15,7 @@ import {
   type ListRowDescription,
   type ListRowDescriptions,
   sentenceText,
-} from "./describe-lines.ts";
+} from "./describe-list-rows.ts";
 import { queryPartition } from "./inspectors.ts";
 import type { InspectorContext } from "./invocation-view.ts";
 import { describeMissingCode, findMissingCode } from "./missing-code.ts";

@@ -14,7 +14,7 @@ import { invalidField } from "../admin-error.ts";
 import { encodeServerSentEvent, KEEP_ALIVE_COMMENT } from "./event-stream.ts";
 import { queryPartition } from "./inspectors.ts";
 import { stepColumnsOf } from "./step-columns.ts";
-import { throttleEvents, waitForUpdate } from "./wait-for-news.ts";
+import { throttleEvents, waitForUpdate } from "./wait-for-update.ts";
 
 /** The position from which a client resumes following an invocation. */
 export interface FollowPosition {

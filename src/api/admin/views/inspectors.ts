@@ -6,9 +6,8 @@ import type { Clock } from "#base/clock";
 import type { InvocationId } from "#core/model/index";
 import type { InspectedPartition, Inspector, PartitionInspection } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
-import { type PayloadSummaryQuery, readPayloadSummaries } from "./about-lines.ts";
 import { countTimers, type TimersQuery } from "./coming-timers.ts";
-import { describeListRows } from "./describe-lines.ts";
+import { describeListRows } from "./describe-list-rows.ts";
 import { type InspectorContext, viewInvocation } from "./invocation-view.ts";
 import {
   findSteps,
@@ -28,6 +27,7 @@ import {
   type StateValueQuery,
   viewObject,
 } from "./object-view.ts";
+import { type PayloadSummaryQuery, readPayloadSummaries } from "./payload-summaries.ts";
 import { type StateHistoryQuery, viewStateHistory } from "./state-history.ts";
 import {
   findLastAppends,

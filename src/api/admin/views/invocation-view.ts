@@ -22,11 +22,11 @@ import {
   waitOf,
 } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
-import type { TokenRestrictions } from "#security/permissions/limits";
+import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 import { findHolds } from "./describe-holds.ts";
 import { describeInvocation } from "./describe-invocation.ts";
 import { findWaits, type InspectedInvocation } from "./find-waits.ts";
-import { readStepsInChunks } from "./in-turns.ts";
+import { readStepsInChunks } from "./in-chunks.ts";
 import { type AttemptInfo, type AttemptOf, linkToInvocation } from "./invocation-link.ts";
 import { type KeyQueues, NO_QUEUE } from "./key-queue.ts";
 import { findQueuePositions, type QueuePositions, withHolders } from "./limit-waits.ts";

@@ -10,7 +10,7 @@ import {
   type JournalEntry,
 } from "#core/model/index";
 import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
-import { readStepsInChunks } from "./in-turns.ts";
+import { readStepsInChunks } from "./in-chunks.ts";
 import { attemptFailureView, type InspectorContext } from "./invocation-view.ts";
 import { stepColumnsOf } from "./step-columns.ts";
 

@@ -1,7 +1,7 @@
 /**
  * Fetches queue positions and slot holders from the coordinator partitions of limits and groups.
  */
-import type { SlotHolder } from "#core/api-types/limits";
+import type { SlotHolder } from "#core/api-types/limit-usage";
 import type { WaitingFor } from "#core/api-types/views";
 import { ServerError } from "#core/errors/index";
 import { formatTime, type InvocationId } from "#core/model/index";
@@ -19,7 +19,10 @@ import {
   queryTicketPositions,
   waitOf,
 } from "#runtime/partition/index";
-import { isWithinRestrictions, type TokenRestrictions } from "#security/permissions/limits";
+import {
+  isWithinRestrictions,
+  type TokenRestrictions,
+} from "#security/permissions/token-restrictions";
 import type { InspectorContext } from "./invocation-view.ts";
 
 export interface QueuePositions {

@@ -8,7 +8,7 @@ import {
   isWithinRestrictions,
   scopesWithin,
   type TokenRestrictions,
-} from "#security/permissions/limits";
+} from "#security/permissions/token-restrictions";
 import type { InspectorContext } from "./invocation-view.ts";
 import type { KeyQueues } from "./key-queue.ts";
 

@@ -4,7 +4,7 @@
  */
 import { formatDuration } from "#base/duration";
 import type { ServiceSetting } from "#core/api-types/views";
-import { type FlowMetadataName, isFlowMetadata } from "#core/model/flow-metadata";
+import { type FlowMetadataName, isFlowMetadata } from "#core/model/flow/flow-metadata";
 import {
   type ManifestOptions,
   type PartialServiceOptions,
@@ -14,7 +14,7 @@ import {
   isObjectSetting,
   OBJECT_METADATA,
   type ObjectSettingName,
-} from "#core/model/object-settings";
+} from "#core/model/services/object-settings";
 import {
   capAtMaximum,
   resolveServiceOptions,

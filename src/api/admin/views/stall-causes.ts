@@ -5,12 +5,12 @@ import { formatTime } from "#core/model/index";
 import { findSharedLimits } from "#runtime/calls/shared-limits";
 import { describeStall, type Stall } from "#runtime/partition/index";
 import type { SchemaView } from "#runtime/schema/index";
+import { seesLimit } from "#security/permissions/rule-visibility";
 import {
   isWithinRestrictions,
   mayList,
   type TokenRestrictions,
-} from "#security/permissions/limits";
-import { seesLimit } from "#security/permissions/rule-limits";
+} from "#security/permissions/token-restrictions";
 
 const CAUSES_MAX = 50;
 const FINGERPRINT_CHARACTERS = 12;

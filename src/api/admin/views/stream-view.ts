@@ -14,8 +14,8 @@ import {
   stateOfStream,
 } from "#core/state-machine/streams/stream-rows";
 import type { InspectedPartition } from "#runtime/partition/index";
-import type { TokenRestrictions } from "#security/permissions/limits";
-import { seesStream } from "#security/permissions/stream-limits";
+import { seesStream } from "#security/permissions/stream-visibility";
+import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 
 export interface StreamsQuery {
   /** Prefix of the name. */

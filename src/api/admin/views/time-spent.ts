@@ -12,7 +12,7 @@ import {
 import { type InvocationId, type InvocationStatus, parseAwakeableId } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { entriesOfRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
-import { inChunks } from "./in-turns.ts";
+import { inChunks } from "./in-chunks.ts";
 import { type InspectorContext, startedAtOf } from "./invocation-view.ts";
 import { failedAttempts, hasNoJournal } from "./journal-view.ts";
 

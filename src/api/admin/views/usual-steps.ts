@@ -4,8 +4,8 @@ import type { HandlerSteps, UsualStep } from "#core/api-types/views";
 import { stepGroupKeyOf, stepNamePatternOf } from "#core/journal/index";
 import type { InvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
-import { searchInvocations } from "./find-runs.ts";
 import { queryPartition } from "./inspectors.ts";
+import { searchInvocations } from "./search-invocations.ts";
 import { bytesOf, type TimeSpent } from "./time-spent.ts";
 
 export interface NamedHandler {

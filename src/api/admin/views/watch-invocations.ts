@@ -1,7 +1,7 @@
 /** Streams the ids of invocations that change, so that lists know when to refresh. */
 import type { ChangeReader, ClusterChanges } from "#runtime/partition/index";
 import { encodeServerSentEvent, KEEP_ALIVE_COMMENT } from "./event-stream.ts";
-import { throttleEvents, waitForUpdate } from "./wait-for-news.ts";
+import { throttleEvents, waitForUpdate } from "./wait-for-update.ts";
 
 const IDS_MAX = 200;
 const KEEP_ALIVE_MS = 15_000;

@@ -5,7 +5,7 @@ import { ServerError } from "#core/errors/index";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { shuttingDown } from "#runtime/submit/routing-failure";
-import { feedAuditFields, printAuditFields } from "#security/audit/facts";
+import { feedAuditFields, printAuditFields } from "#security/audit/audit-fields";
 import { NO_AUDIT } from "#security/audit/no-audit";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import type { RouteEnvironment } from "../http/environment.ts";

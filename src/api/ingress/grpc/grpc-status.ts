@@ -1,5 +1,5 @@
 /** Builds the trailers that end a gRPC call: status, message and machine-readable details. */
-import { encodeUnprefixed } from "#base/lone-codec";
+import { encodeUnprefixed } from "#base/unprefixed-codec";
 import { bytes, field, message, pair, repeated, string, uint } from "#base/wire-codec";
 import { ERRORS, type ErrorCode, grpcStatusOf } from "#core/errors/index";
 import { type Failure, type InvocationId, RETRY_AFTER } from "#core/model/index";

@@ -1,6 +1,6 @@
 /** Implements `grpc.health.v1.Health` for load balancers and probes. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { decodeUnprefixed, encodeUnprefixed } from "#base/lone-codec";
+import { decodeUnprefixed, encodeUnprefixed } from "#base/unprefixed-codec";
 import { field, message, optional, string, uint } from "#base/wire-codec";
 import { serviceNotFound } from "#runtime/submit/ingress-error";
 import { shuttingDown } from "#runtime/submit/routing-failure";

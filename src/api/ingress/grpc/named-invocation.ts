@@ -1,7 +1,7 @@
 /** Resolves the message with which clients identify an existing invocation. */
 
+import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { type InvocationId, parseInvocationId } from "#core/model/index";
-import { findScopeNameProblem } from "#core/model/scope-name";
 import { type CallSubject, invocationIdOf } from "#runtime/calls/call-subject";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import type { IngressRequest } from "../http/ingress-request.ts";

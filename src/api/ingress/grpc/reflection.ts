@@ -12,7 +12,7 @@ import reflection from "#proto/reflection.json" with { type: "json" };
 import struct from "#proto/struct.json" with { type: "json" };
 import wrappers from "#proto/wrappers.json" with { type: "json" };
 import type { HandlerCache } from "#runtime/calls/handler-cache";
-import { mayAllowService, type TokenRestrictions } from "#security/permissions/limits";
+import { mayAllowService, type TokenRestrictions } from "#security/permissions/token-restrictions";
 import type { ContractSource, RouteEnvironment } from "../http/environment.ts";
 import {
   type DescribedFile,

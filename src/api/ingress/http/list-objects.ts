@@ -1,6 +1,6 @@
 /** Lists of objects: `/stet.objects/{service}` and `/stet.objects/@{scope}/{service}`. */
 import { ServerError } from "#core/errors/index";
-import { joinConditions, type WrittenCondition } from "#core/model/object-filters";
+import { joinConditions, type WrittenCondition } from "#core/model/services/object-filters";
 import type { IngressResponse } from "#platform/listener/server-exchange";
 import { parseQuery, QUERY_BYTES_MAX } from "#runtime/objects/read-query";
 import {
@@ -12,7 +12,7 @@ import {
 } from "#runtime/submit/ingress-error";
 import { overloaded } from "#runtime/submit/routing-failure";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
-import { describeListRefusal, mayList } from "#security/permissions/limits";
+import { describeListRefusal, mayList } from "#security/permissions/token-restrictions";
 import type { RouteEnvironment } from "./environment.ts";
 import { type IngressRequest, readBoundedBody } from "./ingress-request.ts";
 import { findService } from "./invoke-path.ts";

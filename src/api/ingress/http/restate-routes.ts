@@ -3,7 +3,7 @@
 import type { Operation } from "#base/operation";
 import { badPathShape, methodNotAllowed, notFound } from "#runtime/submit/ingress-error";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
-import { mayAllowService } from "#security/permissions/limits";
+import { mayAllowService } from "#security/permissions/token-restrictions";
 import { credentialsOf } from "../admit-request.ts";
 import { answerWithResult, type ResultMode, resultSubjectOf, resultSubjectOfId } from "./attach.ts";
 import { completeAwakeable } from "./awakeable.ts";

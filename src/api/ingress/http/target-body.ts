@@ -1,5 +1,5 @@
 import { decodeText } from "#base/decode-text";
-import { findScopeNameProblem } from "#core/model/scope-name";
+import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import { type ResultSubject, resultSubjectOf, resultSubjectOfId } from "./attach.ts";
 

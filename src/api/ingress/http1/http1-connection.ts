@@ -14,7 +14,7 @@
 import type { Socket } from "node:net";
 import type { ByteBudget } from "#async/byte-budget";
 import { ByteWriter } from "#base/byte-writer";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import { readDirectly, writeDirectly } from "#platform/listener/direct-socket";
 import type { ExchangeHandler, IngressResponse } from "#platform/listener/server-exchange";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";

@@ -1,5 +1,5 @@
 import { Abandonable } from "#base/abandonable";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import {
   type IngressResponse,
   inOnePart,

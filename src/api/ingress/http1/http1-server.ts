@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import type { ByteBudget } from "#async/byte-budget";
 import type { Clock } from "#base/clock";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { ConnectionServer } from "#platform/listener/connection-server";
 import type { IdleConnection } from "#platform/listener/idle-connection";
 import type { ExchangeHandler, IngressResponse } from "#platform/listener/server-exchange";

@@ -38,7 +38,7 @@ import {
 import { ReceiveWindow } from "#platform/http2/receive-window";
 import { SocketWriter, type SocketWriterOwner } from "#platform/http2/socket-writer";
 import { WaitingSenders } from "#platform/http2/waiting-senders";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import {
   EMPTY_BODY,
   type ExchangeHandler,

@@ -1,7 +1,7 @@
 import { Abandonable } from "#base/abandonable";
 import type { FramePosition } from "#platform/http2/output-buffer";
 import { FRAME_PAYLOAD_BYTES_MAX, HTTP2_ERROR } from "#platform/http2/protocol";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import {
   EMPTY_BODY,
   type IngressResponse,

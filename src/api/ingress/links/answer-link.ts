@@ -12,7 +12,7 @@ import {
   type LinkRequest,
   type LinkStatus,
   type LinkSubject,
-} from "#runtime/partition/inspection/link-question";
+} from "#runtime/partition/inspection/link-query";
 import { nameOfLink, subjectOfLink } from "#runtime/streams/link-grants";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError, methodNotAllowed, notFound } from "#runtime/submit/ingress-error";

@@ -1,5 +1,5 @@
 import type { ByteBudget } from "#async/byte-budget";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import { IngressError } from "#runtime/submit/ingress-error";
 import type { StreamReader } from "./reader.ts";
 import { FairShares, type ShareOwner } from "./shares.ts";

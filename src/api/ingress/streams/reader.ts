@@ -1,7 +1,7 @@
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
 import { FIRST_OFFSET, type StreamOffset } from "#core/model/index";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { StreamBatch } from "./batch.ts";
 import { BATCH_BYTES, type FeedWaiter, type FollowedStream, type StreamFeed } from "./feed.ts";
 import type { PageRead, PageReads } from "./page-reads.ts";

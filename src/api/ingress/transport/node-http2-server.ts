@@ -9,7 +9,7 @@ import {
 import type { Socket } from "node:net";
 import type { ByteBudget } from "#async/byte-budget";
 import { assertPresent } from "#base/assert";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { ConnectionServer } from "#platform/listener/connection-server";
 import {
   HTTP2_SESSION_LIMITS,

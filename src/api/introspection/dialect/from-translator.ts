@@ -2,7 +2,6 @@ import { invalidStatement, planningError, sqlError } from "../query-error.ts";
 import { listOf, NULL } from "./arrow-type.ts";
 import { requireBoolean, translateExpression } from "./expression-translator.ts";
 import { findFunction } from "./functions/function-table.ts";
-import type { TableReads } from "./reading.ts";
 import {
   columnValue,
   type KnownTable,
@@ -11,6 +10,7 @@ import {
   type ScopeColumn,
   type StatementContext,
 } from "./scope.ts";
+import type { TableReads } from "./statement-reads.ts";
 import type { Join, TableAlias, TableReference } from "./syntax.ts";
 import { quoteName } from "./typed.ts";
 

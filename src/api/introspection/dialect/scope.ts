@@ -1,6 +1,6 @@
 import { sqlError } from "../query-error.ts";
 import type { ArrowType } from "./arrow-type.ts";
-import type { StatementReads, TableReads } from "./reading.ts";
+import type { StatementReads, TableReads } from "./statement-reads.ts";
 import type { Query, WindowSpec } from "./syntax.ts";
 import type { TypedExpression } from "./typed.ts";
 

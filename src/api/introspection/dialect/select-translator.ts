@@ -2,7 +2,6 @@ import { invalidStatement } from "../query-error.ts";
 import { orderSql } from "./call-translator.ts";
 import { requireBoolean, translateExpression } from "./expression-translator.ts";
 import { engineNames, translateTable } from "./from-translator.ts";
-import { noteEqualities, rowsNeeded } from "./reading.ts";
 import {
   columnValue,
   isSameTable,
@@ -10,6 +9,7 @@ import {
   type StatementContext,
   type TranslatedQuery,
 } from "./scope.ts";
+import { noteEqualities, rowsNeeded } from "./statement-reads.ts";
 import type { Expression, GroupBy, Query, Select, SelectItem, SortKey } from "./syntax.ts";
 import { exactSql, quoteName, type TypedExpression } from "./typed.ts";
 

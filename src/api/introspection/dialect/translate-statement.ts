@@ -2,8 +2,8 @@ import { QueryError } from "../query-error.ts";
 import type { ArrowType } from "./arrow-type.ts";
 import { parseQuery } from "./query-parser.ts";
 import { translateQuery } from "./query-translator.ts";
-import type { StatementReads } from "./reading.ts";
 import type { KnownTable, StatementContext } from "./scope.ts";
+import type { StatementReads } from "./statement-reads.ts";
 import type { Query } from "./syntax.ts";
 
 export interface ResultColumn {

@@ -8,7 +8,7 @@ import {
   UNFINISHED,
 } from "#core/filter-words/index";
 import { invocationIdToBytes, parseInvocationId } from "#core/model/index";
-import { AWAITED } from "#runtime/partition/feed/sql-index-source";
+import { AWAITED } from "#runtime/partition/sql-index-feed/sql-index-source";
 import { quote } from "../engine/query-engine.ts";
 import { matchesPatternSql } from "../pattern-sql.ts";
 import { rowKeyOf } from "../sql-index/index-store.ts";

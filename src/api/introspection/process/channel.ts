@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
 import { deserialize, serialize } from "node:v8";
-import { freeBuffer } from "../results/release.ts";
+import { freeBuffer } from "../results/free-buffer.ts";
 
 const LENGTH_BYTES = 4;
 

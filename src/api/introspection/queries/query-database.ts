@@ -5,7 +5,7 @@ import { toEngineValue } from "../results/engine-value.ts";
 import type { BufferedColumn } from "../sql-index/column-buffer.ts";
 import { RowAppender } from "../sql-index/row-appender.ts";
 import type { Cell, ColumnType } from "../table.ts";
-import { JournalCache, type ReadInto } from "./kept-journals.ts";
+import { JournalCache, type ReadInto } from "./journal-cache.ts";
 import { columnsOf, type TableScan } from "./scan-plan.ts";
 
 const ENGINE_TYPES: Readonly<Record<ColumnType, string>> = {

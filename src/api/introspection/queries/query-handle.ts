@@ -3,7 +3,7 @@ import type { ClientView } from "#security/permissions/view";
 import { callTargetsOf } from "../call-targets.ts";
 import type { SupervisedRequest } from "../process/supervisor.ts";
 import { QueryError, sqlError, toQueryFailure } from "../query-error.ts";
-import { freeBuffer } from "../results/release.ts";
+import { freeBuffer } from "../results/free-buffer.ts";
 import type { AnyTable, TableContext, TableSources } from "../table.ts";
 import { sysJournal } from "../tables/sys-journal.ts";
 import { packJournal } from "./journal-page.ts";

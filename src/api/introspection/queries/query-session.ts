@@ -1,5 +1,5 @@
 import type { DuckDBResult } from "@duckdb/node-api";
-import { isWithinRestrictions, scopesWithin } from "#security/permissions/limits";
+import { isWithinRestrictions, scopesWithin } from "#security/permissions/token-restrictions";
 import type { ClientView } from "#security/permissions/view";
 import type { ResultColumn } from "../dialect/index.ts";
 import { JournalDecoder, type JournalRow } from "../journal-decoder.ts";
@@ -12,8 +12,8 @@ import { selectFromSqlIndex } from "../sql-index/index-columns.ts";
 import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
 import type { SqlIndex, SqlIndexProgress } from "../sql-index/sql-index.ts";
 import { type Cell, isWholeKey } from "../table.ts";
+import { isWorthCaching } from "./journal-cache.ts";
 import { unpackJournal } from "./journal-page.ts";
-import { isWorthCaching } from "./kept-journals.ts";
 import { valuesOf } from "./pages.ts";
 import { type PointRead, planPointRead, selectRows } from "./point-read.ts";
 import type { QueryDatabase, QueryDatabases } from "./query-database.ts";

@@ -1,6 +1,6 @@
 import process from "node:process";
 import type { IndexQuery } from "#core/filter-words/index";
-import type { TokenRestrictions } from "#security/permissions/limits";
+import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 import type { ClientView } from "#security/permissions/view";
 import type { CallTargets } from "../call-targets.ts";
 import type { MemoryBudget } from "../process/memory-budget.ts";

@@ -38,7 +38,7 @@ import {
 import { writeUtf8 } from "#base/utf8";
 import type { ArrowType, ResultColumn } from "../dialect/index.ts";
 import { sqlError } from "../query-error.ts";
-import { freeBuffer } from "./release.ts";
+import { freeBuffer } from "./free-buffer.ts";
 import { microsOfInterval } from "./result-json.ts";
 import { bytesIn, isBinary, isNull, type ResultValue, type RowChunk } from "./row-chunk.ts";
 

@@ -1,4 +1,4 @@
-import type { TokenRestrictions } from "#security/permissions/limits";
+import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 import { quote } from "../engine/query-engine.ts";
 import {
   alwaysNull,
@@ -6,7 +6,7 @@ import {
   type InvocationColumn,
   serverVersion,
 } from "../invocation-columns.ts";
-import { restrictionsSql } from "../limits-sql.ts";
+import { restrictionsSql } from "../restrictions-sql.ts";
 import type { AnyTable, ColumnType } from "../table.ts";
 
 /** The form in which the index stores the values of a column. */

@@ -6,7 +6,7 @@ import {
   readChanges,
   readIndexRow,
   readInvocation,
-} from "#runtime/partition/feed/sql-index-source";
+} from "#runtime/partition/sql-index-feed/sql-index-source";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { quote } from "../engine/query-engine.ts";
 import type { TableContext } from "../table.ts";

@@ -4,8 +4,8 @@ import {
   type NotedState,
   type RowChange,
   readChanges,
-} from "#runtime/partition/feed/sql-index-source";
-import { freeBuffer } from "../results/release.ts";
+} from "#runtime/partition/sql-index-feed/sql-index-source";
+import { freeBuffer } from "../results/free-buffer.ts";
 
 /** The pending update of one row of the index. */
 export interface PendingRow {

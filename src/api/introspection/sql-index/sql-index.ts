@@ -6,7 +6,7 @@ import {
   openStoredInvocations,
   type StoredInvocations,
   type StoredRow,
-} from "#runtime/partition/feed/sql-index-source";
+} from "#runtime/partition/sql-index-feed/sql-index-source";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { type QueryEngine, quote } from "../engine/query-engine.ts";
 import { isMemoryFull } from "../process/refusals.ts";

@@ -1,5 +1,5 @@
 /** Tables that show the usage of limits, the holders of their slots, and the calls that wait. */
-import type { LevelUse, QuotaUsage } from "#core/api-types/limits";
+import type { LevelUse, QuotaUsage } from "#core/api-types/limit-usage";
 import type { LimitHolderRow, LimitWaitRow } from "#runtime/partition/index";
 import { type ColumnLine, columnsOf, table } from "../table.ts";
 

@@ -8,14 +8,6 @@ import { type CommandRun, changingCommand, withAction } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { type ScopeOptions, tableWithScopes, withScope } from "../scope-option.ts";
 import { changeMany } from "./change-many.ts";
-import {
-  filtersOfSelection,
-  findSelected,
-  type InvocationSelection,
-  nothingFound,
-  parseSelection,
-  type SelectedInvocation,
-} from "./chosen-invocations.ts";
 import { countByCause } from "./count-causes.ts";
 import {
   CANCEL,
@@ -24,7 +16,15 @@ import {
   type InvocationAction,
   KILL,
   promptFor,
-} from "./verb.ts";
+} from "./invocation-actions.ts";
+import {
+  filtersOfSelection,
+  findSelected,
+  type InvocationSelection,
+  nothingFound,
+  parseSelection,
+  type SelectedInvocation,
+} from "./select-invocations.ts";
 
 export interface ChangeInvocationsOptions extends ScopeOptions {
   readonly limit?: string;

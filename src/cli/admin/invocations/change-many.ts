@@ -4,12 +4,12 @@ import type { CommandRun } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { tableWithScopes } from "../scope-option.ts";
 import type { ChangeInvocationsOptions } from "./change-invocations.ts";
-import { bulkFilterFor, type InvocationSelection } from "./chosen-invocations.ts";
 import { countByCause } from "./count-causes.ts";
 import { describeOperation, followOperation, OPERATIONS_PATH } from "./follow-operation.ts";
+import { formatInvocationCount, type InvocationAction, promptFor } from "./invocation-actions.ts";
 import { listPage } from "./list-page.ts";
 import { printTarget } from "./print-about.ts";
-import { formatInvocationCount, type InvocationAction, promptFor } from "./verb.ts";
+import { bulkFilterFor, type InvocationSelection } from "./select-invocations.ts";
 
 /** Previews the operation, prompts for confirmation, starts it, and waits until it has finished. */
 export async function changeMany(

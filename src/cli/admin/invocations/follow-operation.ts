@@ -3,7 +3,7 @@ import { urlPath } from "#base/url-path";
 import type { Operation } from "#core/api-types/bulk";
 import type { CommandRun } from "../../command.ts";
 import { OperatorError } from "../../operator/operator-error.ts";
-import { formatInvocationCount, INVOCATION_ACTIONS } from "./verb.ts";
+import { formatInvocationCount, INVOCATION_ACTIONS } from "./invocation-actions.ts";
 
 export const OPERATIONS_PATH = "/stet/operations";
 const POLL_MS = 500;

@@ -7,7 +7,7 @@ import type {
 } from "#core/api-types/releases";
 import { type CommandRun, changingCommand, withAction, withRequestTimeout } from "../../command.ts";
 import { describeFailure, isTemporary, OperatorError } from "../../operator/operator-error.ts";
-import { formatInvocationCount } from "../invocations/verb.ts";
+import { formatInvocationCount } from "../invocations/invocation-actions.ts";
 import { chooseRelease, DEPLOYMENT_ARGUMENT, releasePath } from "./read-releases.ts";
 
 /** Maximum number of rows in the table. JSON output has all rows. */

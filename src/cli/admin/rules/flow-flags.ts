@@ -5,7 +5,7 @@ import {
   type FlowChanges,
   type FlowField,
   type FlowSettings,
-} from "#core/model/flow-settings";
+} from "#core/model/flow/flow-settings";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 

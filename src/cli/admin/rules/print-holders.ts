@@ -1,4 +1,4 @@
-import type { SlotHolder } from "#core/api-types/limits";
+import type { SlotHolder } from "#core/api-types/limit-usage";
 import type { CommandRun } from "../../command.ts";
 
 /**

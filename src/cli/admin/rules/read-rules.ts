@@ -1,5 +1,5 @@
-import { FLOW_FIELDS, type FlowSettings } from "#core/model/flow-settings";
-import { hashPattern } from "#core/model/rule-pattern";
+import { FLOW_FIELDS, type FlowSettings } from "#core/model/flow/flow-settings";
+import { hashPattern } from "#core/model/flow/rule-pattern";
 import { OperatorError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 import { sqlLiteral } from "../sql-text.ts";

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import type { LevelUse, LimitUsage, QuotaUsage } from "#core/api-types/limits";
-import { unhashPath } from "#core/model/rule-pattern";
+import type { LevelUse, LimitUsage, QuotaUsage } from "#core/api-types/limit-usage";
+import { unhashPath } from "#core/model/flow/rule-pattern";
 import { watchedCommand, withAction } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { printHolders } from "./print-holders.ts";

@@ -4,8 +4,8 @@ import {
   checkFlowSettings,
   type FlowChanges,
   FlowSettingError,
-} from "#core/model/flow-settings";
-import { findWrittenPatternProblem, hashPattern } from "#core/model/rule-pattern";
+} from "#core/model/flow/flow-settings";
+import { findWrittenPatternProblem, hashPattern } from "#core/model/flow/rule-pattern";
 import {
   type CommandRun,
   changingCommand,

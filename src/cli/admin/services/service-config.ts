@@ -3,9 +3,9 @@ import { parse as parseToml, stringify as printToml } from "smol-toml";
 import { urlPath } from "#base/url-path";
 import type { ExpiryForecast } from "#core/api-types/expiry";
 import { printReports, type ServiceReply } from "#core/api-types/registry";
-import { POLICY_FIELDS } from "#core/model/flow-metadata";
+import { POLICY_FIELDS } from "#core/model/flow/flow-metadata";
 import { SERVICE_SETTINGS } from "#core/model/index";
-import { PERSISTENT_SETTINGS } from "#core/model/object-settings";
+import { PERSISTENT_SETTINGS } from "#core/model/services/object-settings";
 import {
   adminCommand,
   type CommandRun,

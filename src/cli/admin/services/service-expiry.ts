@@ -4,7 +4,7 @@ import { isSegment, urlPath } from "#base/url-path";
 import { describeForecast, type ExpiryForecast, finishForecast } from "#core/api-types/expiry";
 import type { ServiceReply } from "#core/api-types/registry";
 import type { ObjectView } from "#core/api-types/views";
-import { OBJECT_METADATA, PERSISTENT_SETTINGS } from "#core/model/object-settings";
+import { OBJECT_METADATA, PERSISTENT_SETTINGS } from "#core/model/services/object-settings";
 import { adminCommand, type CommandRun, withAction } from "../../command.ts";
 import { readService } from "../registry.ts";
 

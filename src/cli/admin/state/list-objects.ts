@@ -6,7 +6,7 @@ import {
   type ListedObject,
   type ObjectListWithFields,
 } from "#core/api-types/object-lists";
-import { parseConditions } from "#core/model/object-filters";
+import { parseConditions } from "#core/model/services/object-filters";
 import { watchedCommand, withAction } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";

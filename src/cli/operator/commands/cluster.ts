@@ -14,7 +14,7 @@ import {
   viewCluster,
 } from "#core/cluster-status/index";
 import { describeBackupStatus, describeOrigin } from "../../backup/describe-backups.ts";
-import { readLocalTime } from "../../backup/moments.ts";
+import { readLocalTime } from "../../backup/point-in-time.ts";
 import { operatorCommand, withAction } from "../../command.ts";
 import { byMachine, renderMachines } from "../machine-rows.ts";
 import { formatAge, formatNode, formatNodes } from "../operator-values.ts";

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { PartitionReply } from "#cluster";
 import { commandGroup, withAction } from "../../command.ts";
-import { leaderOf, matchOf, modeOf, statusOf } from "../cluster-facts.ts";
+import { leaderOf, matchOf, modeOf, statusOf } from "../cluster-replies.ts";
 import { withNames } from "../node-names.ts";
 import { formatNode, formatNodes } from "../operator-values.ts";
 import { lagOf } from "../partition-rows.ts";

@@ -7,7 +7,7 @@ import {
   withAction,
   withConfirmation,
 } from "../../command.ts";
-import { resolveNodes } from "../cluster-facts.ts";
+import { resolveNodes } from "../cluster-replies.ts";
 import { byMachine, renderMachines } from "../machine-rows.ts";
 import { describeNodes } from "../node-names.ts";
 import { type ExitCode, usageError } from "../operator-error.ts";

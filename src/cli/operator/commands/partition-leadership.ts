@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { ListedNodeReply, PartitionReply } from "#cluster";
 import { type CommandRun, commandGroup, operatorCommand, withAction } from "../../command.ts";
-import { resolveNodes } from "../cluster-facts.ts";
+import { resolveNodes } from "../cluster-replies.ts";
 import { describeNodes, withNames } from "../node-names.ts";
 import type { ExitCode } from "../operator-error.ts";
 import {

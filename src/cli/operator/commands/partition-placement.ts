@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { PartitionReply } from "#cluster";
 import { commandGroup, operatorCommand, withAction, withConfirmation } from "../../command.ts";
-import { resolveNodes } from "../cluster-facts.ts";
+import { resolveNodes } from "../cluster-replies.ts";
 import { describeNodes, withNames } from "../node-names.ts";
 import { formatNodes, parsePartitionId, parsePartitionIds } from "../operator-values.ts";
 import { renderTable } from "../table.ts";

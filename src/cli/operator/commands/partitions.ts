@@ -3,7 +3,7 @@ import type { PartitionsReply } from "#cluster";
 import type { VerifiedPartition, VerifyPartitionsReply } from "#core/api-types/operators";
 import { type CommandRun, operatorCommand, withAction, withRequestTimeout } from "../../command.ts";
 import type { ClusterClient } from "../cluster-client.ts";
-import { choosePartitions } from "../cluster-facts.ts";
+import { choosePartitions } from "../cluster-replies.ts";
 import { withNames } from "../node-names.ts";
 import { formatNodes, parsePartitionIds } from "../operator-values.ts";
 import { PARTITION_ORDERS, type PartitionOrder, renderPartitions } from "../partition-rows.ts";

@@ -5,7 +5,7 @@ import type { RestoreReply } from "#core/api-types/operators";
 import type { ClusterResumeReply } from "#core/api-types/server";
 import { describePause } from "#core/cluster-status/index";
 import { describeOrigin } from "../../backup/describe-backups.ts";
-import { readLocalTime } from "../../backup/moments.ts";
+import { readLocalTime } from "../../backup/point-in-time.ts";
 import { type CommandRun, operatorCommand, withAction, withConfirmation } from "../../command.ts";
 import type { OperatorError } from "../operator-error.ts";
 

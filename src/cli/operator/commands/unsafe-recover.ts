@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { NodeReply, PartitionReply, RecoverReply } from "#cluster";
 import { type CommandRun, operatorCommand, withAction, withConfirmation } from "../../command.ts";
-import { choosePartitions, resolveNodes } from "../cluster-facts.ts";
+import { choosePartitions, resolveNodes } from "../cluster-replies.ts";
 import { describeNodes } from "../node-names.ts";
 import { type ExitCode, OperatorError, usageError } from "../operator-error.ts";
 import { formatNodes, parsePartitionId } from "../operator-values.ts";

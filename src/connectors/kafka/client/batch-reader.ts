@@ -1,7 +1,7 @@
 /** Reads fetched batches a slice at a time, without the records of aborted transactions. */
 import { IS_COMPRESSED, IS_CONTROL, IS_TRANSACTIONAL, Reader } from "@platformatic/kafka";
 import { DECOMPRESSORS } from "./decompress.ts";
-import type { PartitionFetchResponse } from "./fetch-answer.ts";
+import type { PartitionFetchResponse } from "./fetch-response.ts";
 
 /** A slice ends once its weight reaches this, which bounds the time that it takes to read. */
 export const SLICE_BYTES = 1024 * 1024;

@@ -1,7 +1,7 @@
 /** Fetches records, which stay compressed until they are read. */
 import { BatchReader } from "./batch-reader.ts";
 import { type Brokers, errorName, leaderOf, type TopicMetadata } from "./brokers.ts";
-import { FETCH_SINCE } from "./fetch-answer.ts";
+import { FETCH_SINCE } from "./fetch-response.ts";
 
 /**
  * Maximum compressed size of one response. A broker always sends at least one batch, even a larger

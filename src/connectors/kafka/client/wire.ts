@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import * as kafka from "@platformatic/kafka";
 import type { Clock, Scheduler } from "#base/clock";
-import { type FetchResponse, fetchApi } from "./fetch-answer.ts";
+import { type FetchResponse, fetchApi } from "./fetch-response.ts";
 
 export type BrokerAddress = kafka.Broker;
 

@@ -6,13 +6,13 @@ import { type TopicMetadata, UnknownTopicError } from "../client/brokers.ts";
 import { describeFailure } from "../client/failure.ts";
 import type { KafkaEnvironment } from "../client/wire.ts";
 import { type KafkaProperties, numberOf } from "../properties.ts";
-import { positionBeforeTopic } from "./first-place.ts";
 import { type Membership, needsRejoin } from "./group.ts";
 import { commitMetadataOf, hasPositionIn, streamOf } from "./identity.ts";
-import type { SubscriptionClient } from "./link.ts";
+import { positionBeforeTopic } from "./initial-position.ts";
 import { findHistory, locate } from "./locate.ts";
 import { findPositions, type PartitionStart } from "./positions.ts";
 import { UNKNOWN_STREAM } from "./seek.ts";
+import type { SubscriptionClient } from "./subscription-client.ts";
 import { TopicReader } from "./topic-reader.ts";
 
 const BACKOFF = { firstMs: 200, maxMs: 5_000 };

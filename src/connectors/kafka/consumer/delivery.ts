@@ -8,8 +8,8 @@ import { describeFailure } from "../client/failure.ts";
 import { Producer } from "../client/producer.ts";
 import { choiceOf, textOf } from "../properties.ts";
 import { streamOf } from "./identity.ts";
-import type { SubscriptionClient } from "./link.ts";
 import { streamRecordOf } from "./stream-record.ts";
+import type { SubscriptionClient } from "./subscription-client.ts";
 
 /** Maximum number of records in one call of `SourceContext.deliver`. */
 const RECORDS_MAX = 512;

@@ -7,8 +7,8 @@ import {
   fingerprintOf,
   matchesFingerprint,
   type RecordFingerprint,
-} from "./landmark.ts";
-import { offsetsAt, type SubscriptionClient, scanPartition } from "./link.ts";
+} from "./fingerprint.ts";
+import { offsetsAt, type SubscriptionClient, scanPartition } from "./subscription-client.ts";
 
 /**
  * Limits of a search in one partition. The search starts at the first record that is not older than

@@ -26,10 +26,10 @@ import {
   mergeProperties,
 } from "../properties.ts";
 import { Consumer } from "./consumer.ts";
-import { positionAtEnd, startsEarliest } from "./first-place.ts";
 import { ConsumerGroup, type Membership } from "./group.ts";
-import type { KafkaConnections, SubscriptionClient } from "./link.ts";
+import { positionAtEnd, startsEarliest } from "./initial-position.ts";
 import { measureLag, seek } from "./seek.ts";
+import type { KafkaConnections, SubscriptionClient } from "./subscription-client.ts";
 
 const SOURCE = /^kafka:\/\/([\w.~-]+)\/([\w.-]{1,249})$/;
 /**

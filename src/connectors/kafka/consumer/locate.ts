@@ -8,7 +8,6 @@ import { allows } from "#core/records/formats";
 import { NO_TOPIC_ID, type TopicMetadata } from "../client/brokers.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
 import { describeComparison, findInCopy, type PartitionComparison } from "./find-in-copy.ts";
-import { findEndAtCreation, startsEarliest } from "./first-place.ts";
 import type { OffsetCommit } from "./group.ts";
 import {
   identify,
@@ -20,8 +19,9 @@ import {
   streamOf,
   type TopicIdentity,
 } from "./identity.ts";
-import { offsetsAt, partitionsOf, type SubscriptionClient } from "./link.ts";
+import { findEndAtCreation, startsEarliest } from "./initial-position.ts";
 import { findStreamProgress, positionOf } from "./positions.ts";
+import { offsetsAt, partitionsOf, type SubscriptionClient } from "./subscription-client.ts";
 
 export interface LocatedPosition extends SubscriptionPosition {
   /**

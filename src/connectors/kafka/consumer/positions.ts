@@ -6,10 +6,10 @@ import type {
 } from "#connectors/subscriptions/source";
 import type { TopicMetadata } from "../client/brokers.ts";
 import { EARLIEST } from "../client/offsets.ts";
+import { finalFingerprint, latestFingerprint, type RecordFingerprint } from "./fingerprint.ts";
 import type { OffsetCommit } from "./group.ts";
 import { commitMetadataOf, streamIdOf, streamIdOfCommit, streamOf } from "./identity.ts";
-import { finalFingerprint, latestFingerprint, type RecordFingerprint } from "./landmark.ts";
-import { offsetsAt, partitionsOf, type SubscriptionClient } from "./link.ts";
+import { offsetsAt, partitionsOf, type SubscriptionClient } from "./subscription-client.ts";
 
 /** Limits concurrent queries, because each one adds a record to the log of every Stet partition. */
 const CONCURRENT_QUERIES_MAX = 32;

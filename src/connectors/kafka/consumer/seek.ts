@@ -9,9 +9,9 @@ import { ServerError } from "#core/errors/index";
 import type { TopicMetadata } from "../client/brokers.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
 import { hasPositionIn, identify, startOffsetsOf, streamOf } from "./identity.ts";
-import { offsetsAt, partitionsOf, type SubscriptionClient } from "./link.ts";
 import { findHistory, type LocatedPosition, locate } from "./locate.ts";
 import { findPositions } from "./positions.ts";
+import { offsetsAt, partitionsOf, type SubscriptionClient } from "./subscription-client.ts";
 
 /** A stream name for seeks that selects all partitions whose position an operator has to choose. */
 export const UNKNOWN_STREAM = "unknown";

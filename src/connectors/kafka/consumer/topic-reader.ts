@@ -15,16 +15,16 @@ import { describeFailure } from "../client/failure.ts";
 import type { FetchedPartition } from "../client/fetch-records.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
 import { nameOf } from "../client/wire.ts";
+import { BatchUnpacker } from "./batch-unpacker.ts";
 import { RecordDelivery } from "./delivery.ts";
 import {
   fingerprintOf,
   matchesFingerprint,
   printFingerprint,
   type RecordFingerprint,
-} from "./landmark.ts";
-import { fetchAt, offsetsAt, type SubscriptionClient } from "./link.ts";
+} from "./fingerprint.ts";
 import type { PartitionStart } from "./positions.ts";
-import { BatchUnpacker } from "./unpacking.ts";
+import { fetchAt, offsetsAt, type SubscriptionClient } from "./subscription-client.ts";
 
 /**
  * No fetch starts while more than this many fetched (compressed) bytes are waiting to become

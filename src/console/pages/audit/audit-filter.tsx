@@ -1,6 +1,6 @@
 import { useEffect, useRef } from "preact/hooks";
 import { useShortcuts } from "../../frame/keys.ts";
-import { setQuery } from "../../frame/place.ts";
+import { setQuery } from "../../frame/router.ts";
 import { formatTime } from "../../parts/time.tsx";
 
 const HOUR_MS = 3_600_000;

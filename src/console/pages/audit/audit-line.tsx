@@ -1,6 +1,6 @@
 import { type AuditRow, originOf, printDetails } from "#core/api-types/audit";
 import { oneLine, shortenIds } from "../../model/format.ts";
-import { StateIcon } from "../../parts/mark.tsx";
+import { StateIcon } from "../../parts/state-icon.tsx";
 import { Time } from "../../parts/time.tsx";
 
 /** Maps each audit result to the run state whose icon it uses. */

@@ -1,6 +1,6 @@
 import { Fragment } from "preact";
 import { type AuditRow, originOf } from "#core/api-types/audit";
-import { linkTo, setQuery } from "../../frame/place.ts";
+import { linkTo, setQuery } from "../../frame/router.ts";
 import { escapeInvisible, oneLine } from "../../model/format.ts";
 import { nameOf } from "./audit-line.tsx";
 

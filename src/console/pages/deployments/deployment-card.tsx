@@ -1,9 +1,9 @@
 import type { DeploymentReply } from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
 import { removeDeployment } from "../../api/services.ts";
-import { linkTo } from "../../frame/place.ts";
+import { linkTo } from "../../frame/router.ts";
 import { counted, escapeInvisible, shortId } from "../../model/format.ts";
-import { ActionButton } from "../../parts/deed.tsx";
+import { ActionButton } from "../../parts/action-button.tsx";
 import { StateCountList } from "../../parts/state-counts.tsx";
 import { Time } from "../../parts/time.tsx";
 import {

@@ -2,9 +2,9 @@ import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { InvocationMove, MoveBackRequest, MoveOutcome } from "#core/api-types/releases";
 import { moveBack } from "../../api/releases.ts";
-import { linkTo } from "../../frame/place.ts";
+import { linkTo } from "../../frame/router.ts";
 import { counted, formatCount, oneLine } from "../../model/format.ts";
-import { ActionButton } from "../../parts/deed.tsx";
+import { ActionButton } from "../../parts/action-button.tsx";
 
 /** The number of example runs shown for each outcome that needs attention. */
 const EXAMPLES_MAX = 5;

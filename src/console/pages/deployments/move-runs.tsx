@@ -2,9 +2,9 @@ import { useSignal } from "@preact/signals";
 import type { ReplayReport } from "#core/api-types/replay-check";
 import { startOperation } from "../../api/operations.ts";
 import { replayCalls } from "../../api/services.ts";
-import { setQuery } from "../../frame/place.ts";
+import { setQuery } from "../../frame/router.ts";
 import { counted } from "../../model/format.ts";
-import { ActionButton } from "../../parts/deed.tsx";
+import { ActionButton } from "../../parts/action-button.tsx";
 import { ReplayReportView } from "./replay-check.tsx";
 
 interface MoveRunsProps {

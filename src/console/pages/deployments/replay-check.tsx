@@ -7,9 +7,9 @@ import {
 } from "#core/api-types/replay-check";
 import { traitsOfStepKind } from "#core/journal/step-kinds";
 import { type ReplayedCode, replayCalls } from "../../api/services.ts";
-import { linkTo } from "../../frame/place.ts";
+import { linkTo } from "../../frame/router.ts";
 import { counted, escapeInvisible, shortId } from "../../model/format.ts";
-import { ActionButton } from "../../parts/deed.tsx";
+import { ActionButton } from "../../parts/action-button.tsx";
 
 /**
  * A button that replays runs against other code, and shows which runs would break at which step.

@@ -1,7 +1,7 @@
 import type { DeadLetter } from "#core/api-types/events";
 import { listDeadLetters } from "../../api/events.ts";
-import { linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { linkTo } from "../../frame/router.ts";
 import { counted, oneLine, shortenIds } from "../../model/format.ts";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { type Column, Table } from "../../parts/table.tsx";

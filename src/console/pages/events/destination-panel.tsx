@@ -1,10 +1,10 @@
 import type { EventRule } from "#core/api-types/events";
 import { resendDeadLetters, sendTestEvent } from "../../api/events.ts";
 import { startOperation } from "../../api/operations.ts";
-import { linkTo, navigate } from "../../frame/place.ts";
+import { linkTo, navigate } from "../../frame/router.ts";
 import { describeTriggers } from "../../model/event-rule.ts";
 import { counted, escapeInvisible, formatCount } from "../../model/format.ts";
-import { ActionButton } from "../../parts/deed.tsx";
+import { ActionButton } from "../../parts/action-button.tsx";
 import { type Deliveries, destinationAddressOf } from "./deliveries.ts";
 
 /** Shows one destination: its current error, its senders and its dead letters. */

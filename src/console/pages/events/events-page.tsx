@@ -1,12 +1,12 @@
 import { getEventSettings } from "../../api/events.ts";
 import { getSummary } from "../../api/summary.ts";
-import { livePause } from "../../frame/neighbours.ts";
-import { currentView, linkTo, navigate } from "../../frame/place.ts";
+import { livePause } from "../../frame/other-tabs.ts";
 import { useResource } from "../../frame/resource.ts";
+import { currentView, linkTo, navigate } from "../../frame/router.ts";
 import { formatCount } from "../../model/format.ts";
-import { StateIcon } from "../../parts/mark.tsx";
 import { EmptyState, PageHead } from "../../parts/page-head.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
+import { StateIcon } from "../../parts/state-icon.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { IndexingNotice } from "../now/indexing.tsx";
 import { DeadLetters } from "./dead-letters.tsx";

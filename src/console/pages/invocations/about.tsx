@@ -1,7 +1,7 @@
 import { Fragment } from "preact";
 import type { PayloadSummary as AboutRow } from "#core/api-types/lists";
 import { findText, printWord, type TextPattern } from "#core/filter-words/index";
-import { linkTo } from "../../frame/place.ts";
+import { linkTo } from "../../frame/router.ts";
 import { oneLine } from "../../model/format.ts";
 import { type PayloadPair, pairsOf } from "../../model/payload-pairs.ts";
 

@@ -2,9 +2,9 @@ import { useSignal } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { OperationBody, OperationPreview, OperationVerb } from "#core/api-types/bulk";
 import { previewOperation, startOperation } from "../../api/operations.ts";
-import { setQuery } from "../../frame/place.ts";
+import { setQuery } from "../../frame/router.ts";
 import { counted, formatCount } from "../../model/format.ts";
-import { StateIcon } from "../../parts/mark.tsx";
+import { StateIcon } from "../../parts/state-icon.tsx";
 import { Target } from "../../parts/target.tsx";
 
 const VERBS: readonly (readonly [OperationVerb, string, string])[] = [

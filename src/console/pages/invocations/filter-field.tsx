@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useRef } from "preact/hooks";
 import { useShortcuts } from "../../frame/keys.ts";
-import { setQuery } from "../../frame/place.ts";
+import { setQuery } from "../../frame/router.ts";
 import { oneLine } from "../../model/format.ts";
 import { asTyped, type ListWord, normalizeFilter } from "../../model/list-words.ts";
 import { formatTime } from "../../parts/time.tsx";

@@ -1,9 +1,9 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useLayoutEffect, useMemo } from "preact/hooks";
 import type { InvocationList } from "#core/api-types/lists";
-import { toggle } from "../../frame/flip.ts";
 import { useShortcuts } from "../../frame/keys.ts";
-import { currentView, linkTo, setQuery } from "../../frame/place.ts";
+import { currentView, linkTo, setQuery } from "../../frame/router.ts";
+import { toggle } from "../../frame/toggle.ts";
 import { counted, formatCount } from "../../model/format.ts";
 import {
   asTyped,

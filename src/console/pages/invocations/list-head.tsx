@@ -1,7 +1,7 @@
 import { plural } from "#base/plural";
 import type { InvocationList } from "#core/api-types/lists";
 import { SORTS, type Sort, STATES, type State } from "#core/filter-words/index";
-import { setQuery } from "../../frame/place.ts";
+import { setQuery } from "../../frame/router.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
 import { allowsState, type ListWord, searchPatternsOf, withState } from "../../model/list-words.ts";
 import { showWords } from "./filter-field.tsx";

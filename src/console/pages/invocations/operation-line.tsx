@@ -1,9 +1,9 @@
 import type { Operation } from "#core/api-types/bulk";
 import { getOperation, stopOperation } from "../../api/operations.ts";
-import { linkTo, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { linkTo, setQuery } from "../../frame/router.ts";
 import { formatCount } from "../../model/format.ts";
-import { ActionButton } from "../../parts/deed.tsx";
+import { ActionButton } from "../../parts/action-button.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
 
 const EVERY_MS = 500;

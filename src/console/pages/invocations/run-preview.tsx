@@ -2,9 +2,9 @@ import { useEffect } from "preact/hooks";
 import type { ListedInvocation } from "#core/api-types/lists";
 import type { InvocationView } from "#core/api-types/views";
 import type { TextPattern } from "#core/filter-words/index";
-import { getRunExcerpt, type RunExcerpt } from "../../api/run-glimpse.ts";
-import { linkTo, setQuery } from "../../frame/place.ts";
+import { getRunExcerpt, type RunExcerpt } from "../../api/run-excerpt.ts";
 import { useResource } from "../../frame/resource.ts";
+import { linkTo, setQuery } from "../../frame/router.ts";
 import {
   escapeInvisible,
   formatAge,
@@ -13,11 +13,11 @@ import {
   shortId,
 } from "../../model/format.ts";
 import type { Payload } from "../../model/step.ts";
-import { StateIcon } from "../../parts/mark.tsx";
 import { LoadStatus, SentenceParts } from "../../parts/sentence.tsx";
+import { StateIcon } from "../../parts/state-icon.tsx";
 import { Target } from "../../parts/target.tsx";
 import { now, Time } from "../../parts/time.tsx";
-import { objectFilterOf } from "../objects/key-line.tsx";
+import { objectFilterOf } from "../objects/lock-queue.tsx";
 import { CompleteWait } from "../run/complete-wait.tsx";
 import { RunActions } from "../run/run-actions.tsx";
 import { BusinessFieldTags, HighlightedText, type SearchProps } from "./about.tsx";

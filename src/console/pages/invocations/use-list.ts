@@ -2,7 +2,7 @@ import { type Signal, useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import type { InvocationList, ListedInvocation } from "#core/api-types/lists";
 import { listInvocations } from "../../api/invocations.ts";
-import { livePause } from "../../frame/neighbours.ts";
+import { livePause } from "../../frame/other-tabs.ts";
 import { useResource } from "../../frame/resource.ts";
 
 interface ListOptions {

@@ -4,10 +4,10 @@ import {
   type FlowRule,
   getFlowControlOverview,
   QUEUES_SHOWN,
-} from "../../api/limits.ts";
+} from "../../api/flow-control.ts";
 import { useShortcuts } from "../../frame/keys.ts";
-import { currentView, linkTo, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { currentView, linkTo, setQuery } from "../../frame/router.ts";
 import { counted, formatCount, oneLine } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
 import { EmptyState, PageHead } from "../../parts/page-head.tsx";

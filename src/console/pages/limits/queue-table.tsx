@@ -1,8 +1,8 @@
 import { printWord } from "#core/filter-words/index";
-import { type QueueRow, switchQueue } from "../../api/limits.ts";
-import { linkTo } from "../../frame/place.ts";
+import { type QueueRow, switchQueue } from "../../api/flow-control.ts";
+import { linkTo } from "../../frame/router.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
-import { ActionButton } from "../../parts/deed.tsx";
+import { ActionButton } from "../../parts/action-button.tsx";
 import { Gauge, Table } from "../../parts/table.tsx";
 import { Ago } from "../../parts/time.tsx";
 

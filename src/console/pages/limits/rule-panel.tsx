@@ -1,8 +1,8 @@
-import { deleteRule, type FlowRule, putRule, type RuleUsageRow } from "../../api/limits.ts";
+import { deleteRule, type FlowRule, putRule, type RuleUsageRow } from "../../api/flow-control.ts";
 import { takeFocus } from "../../frame/focus.ts";
-import { setQuery } from "../../frame/place.ts";
+import { setQuery } from "../../frame/router.ts";
 import { escapeInvisible, formatCount } from "../../model/format.ts";
-import { ActionButton } from "../../parts/deed.tsx";
+import { ActionButton } from "../../parts/action-button.tsx";
 import { Form } from "../../parts/form.tsx";
 import { Gauge } from "../../parts/table.tsx";
 import { FlowFields, readFlowFields } from "./flow-fields.tsx";

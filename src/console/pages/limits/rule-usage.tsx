@@ -1,7 +1,7 @@
-import type { LevelUse, LimitUsage, QuotaUsage } from "#core/api-types/limits";
-import { unhashPath } from "#core/model/rule-pattern";
-import type { FlowRule } from "../../api/limits.ts";
-import { linkTo } from "../../frame/place.ts";
+import type { LevelUse, LimitUsage, QuotaUsage } from "#core/api-types/limit-usage";
+import { unhashPath } from "#core/model/flow/rule-pattern";
+import type { FlowRule } from "../../api/flow-control.ts";
+import { linkTo } from "../../frame/router.ts";
 import { formatCount, oneLine, shortenIds } from "../../model/format.ts";
 import { Sparkline } from "../../parts/sparkline.tsx";
 import { type Column, Gauge, Table } from "../../parts/table.tsx";

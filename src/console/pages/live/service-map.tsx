@@ -1,6 +1,7 @@
 import type { TrafficRoute } from "#core/api-types/overview";
-import { linkTo } from "../../frame/place.ts";
+import { linkTo } from "../../frame/router.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
+import { sum } from "../../model/issues.ts";
 import {
   layOutMap,
   type MapNode,
@@ -8,7 +9,6 @@ import {
   sourceOf,
   waypointsBetween,
 } from "../../model/service-map.ts";
-import { sum } from "../../model/troubles.ts";
 import { isNarrow } from "../../parts/screen.ts";
 
 interface ServiceMapProps {

@@ -1,11 +1,11 @@
 import { useRef } from "preact/hooks";
 import { ApiRefusal } from "../../api/client.ts";
 import { getInvocation, getLastSteps } from "../../api/run.ts";
-import { linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { linkTo } from "../../frame/router.ts";
 import { formatDuration, oneLine, shortId } from "../../model/format.ts";
-import type { HealthIssue } from "../../model/troubles.ts";
-import { StateIcon } from "../../parts/mark.tsx";
+import type { HealthIssue } from "../../model/issues.ts";
+import { StateIcon } from "../../parts/state-icon.tsx";
 import { Ago } from "../../parts/time.tsx";
 
 const STEPS_SHOWN = 5;

@@ -4,13 +4,13 @@ import type { ServiceReply } from "#core/api-types/registry";
 import { callHandler, getIngress } from "../../api/calls.ts";
 import { listServices } from "../../api/services.ts";
 import { copyText } from "../../frame/copy.ts";
-import { API, linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { API, linkTo } from "../../frame/router.ts";
 import { exampleOf } from "../../model/example-of.ts";
 import { counted, escapeInvisible } from "../../model/format.ts";
 import { printCurl } from "../../model/print-call.ts";
-import { ActionButton } from "../../parts/deed.tsx";
-import { StateIcon } from "../../parts/mark.tsx";
+import { ActionButton } from "../../parts/action-button.tsx";
+import { StateIcon } from "../../parts/state-icon.tsx";
 
 const EVERY_MS = 1_000;
 const REGISTER = "stet deployments register http://localhost:9080";

@@ -1,5 +1,5 @@
 import type { ReleaseUpdate } from "#core/api-types/overview";
-import { linkTo } from "../../frame/place.ts";
+import { linkTo } from "../../frame/router.ts";
 import { oneLine } from "../../model/format.ts";
 import { Ago } from "../../parts/time.tsx";
 

@@ -4,10 +4,10 @@ import type { OperationBody } from "#core/api-types/bulk";
 import type { ProblemCause } from "#core/api-types/lists";
 import { changeInvocation } from "../../api/calls.ts";
 import { startOperation } from "../../api/operations.ts";
-import { linkTo, setQuery } from "../../frame/place.ts";
+import { linkTo, setQuery } from "../../frame/router.ts";
 import { formatCount } from "../../model/format.ts";
-import { type HealthIssue, isCause } from "../../model/troubles.ts";
-import { ActionButton } from "../../parts/deed.tsx";
+import { type HealthIssue, isCause } from "../../model/issues.ts";
+import { ActionButton } from "../../parts/action-button.tsx";
 
 function onAll(cause: ProblemCause, body: OperationBody): () => Promise<void> {
   return async () =>

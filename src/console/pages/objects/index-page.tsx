@@ -7,11 +7,11 @@ import {
   type ListedObject,
   type ObjectListWithFields,
 } from "#core/api-types/object-lists";
-import { parseConditions } from "#core/model/object-filters";
+import { parseConditions } from "#core/model/services/object-filters";
 import { ApiRefusal, isForbidden } from "../../api/client.ts";
 import { findObjects } from "../../api/object-lists.ts";
-import { currentView, linkTo, linkToObject, navigate, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { currentView, linkTo, linkToObject, navigate, setQuery } from "../../frame/router.ts";
 import { counted, oneLine, truncateMiddle } from "../../model/format.ts";
 import { PageHead } from "../../parts/page-head.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";

@@ -3,8 +3,8 @@ import { layOutJson, readJsonText } from "#base/json-text";
 import type { ObjectView } from "#core/api-types/views";
 import { ApiRefusal } from "../../api/client.ts";
 import { changeState, getWholeObject } from "../../api/objects.ts";
-import { toggle } from "../../frame/flip.ts";
 import { takeFocus } from "../../frame/focus.ts";
+import { toggle } from "../../frame/toggle.ts";
 import { Form } from "../../parts/form.tsx";
 import { SideBySide } from "../../parts/side-by-side.tsx";
 

@@ -1,16 +1,16 @@
 import { useMemo } from "preact/hooks";
 import type { InvocationView } from "#core/api-types/views";
 import { getInvocation, getWholeJournal } from "../../api/run.ts";
-import { currentView, linkTo, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { currentView, linkTo, setQuery } from "../../frame/router.ts";
 import { compareSteps, type StepPair, splitDifference } from "../../model/compare-steps.ts";
 import { formatDuration, oneLine, shortenIds } from "../../model/format.ts";
 import type { Step } from "../../model/step.ts";
 import { isSlow } from "../../model/usual.ts";
-import { StateIcon } from "../../parts/mark.tsx";
 import { Meter } from "../../parts/meter.tsx";
 import { VirtualRows } from "../../parts/rows.tsx";
 import { LoadStatus, SentenceLine } from "../../parts/sentence.tsx";
+import { StateIcon } from "../../parts/state-icon.tsx";
 import { formatTime } from "../../parts/time.tsx";
 
 import { PairValues } from "./pair-values.tsx";

@@ -6,7 +6,7 @@ import { ENDED } from "#core/filter-words/index";
 import { getIngress } from "../../api/calls.ts";
 import { getPayload } from "../../api/run.ts";
 import { copyText } from "../../frame/copy.ts";
-import { linkTo } from "../../frame/place.ts";
+import { linkTo } from "../../frame/router.ts";
 import { type PrintableCall, printCurl, printTypeScript } from "../../model/print-call.ts";
 
 /** A longer input is not inlined in the command, which reads it from a file instead. */

@@ -1,6 +1,6 @@
 import type { Signal } from "@preact/signals";
 import { useShortcuts } from "../../frame/keys.ts";
-import { linkTo, navigate, setQuery } from "../../frame/place.ts";
+import { linkTo, navigate, setQuery } from "../../frame/router.ts";
 import type { Flame } from "../../model/flames.ts";
 
 /** The visible time range, or undefined to show the whole run. */

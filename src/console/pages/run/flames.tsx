@@ -2,8 +2,8 @@ import { type Signal, useSignal } from "@preact/signals";
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import type { InvocationView } from "#core/api-types/views";
 import { type CalledRuns, readCalledRuns } from "../../api/called-runs.ts";
-import { linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { linkTo } from "../../frame/router.ts";
 import { layOutAxis } from "../../model/axis.ts";
 import {
   busyTimes,

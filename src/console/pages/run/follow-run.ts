@@ -12,7 +12,7 @@ import {
   type Journal,
 } from "../../api/run.ts";
 import { type Freshness, useDataAge } from "../../frame/age.tsx";
-import { hasManyTabs } from "../../frame/neighbours.ts";
+import { hasManyTabs } from "../../frame/other-tabs.ts";
 import { readSteps } from "../../model/read-steps.ts";
 import type { Step } from "../../model/step.ts";
 

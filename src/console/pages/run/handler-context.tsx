@@ -1,10 +1,10 @@
 import type { InvocationView } from "#core/api-types/views";
 import { getSummary } from "../../api/summary.ts";
-import { linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { linkTo } from "../../frame/router.ts";
 import { oneLine } from "../../model/format.ts";
-import { HandlerStatsRow, HandlerStatsTable, maxInProgress } from "../now/handler-paces.tsx";
-import { showsDay } from "../now/river.tsx";
+import { showsDay } from "../now/activity-chart.tsx";
+import { HandlerStatsRow, HandlerStatsTable, maxInProgress } from "../now/handler-stats.tsx";
 
 const EVERY_MS = 15_000;
 const SHOWN = 6;

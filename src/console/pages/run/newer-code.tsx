@@ -3,11 +3,11 @@ import type { ReplayReport } from "#core/api-types/replay-check";
 import type { InvocationView } from "#core/api-types/views";
 import { moveToDeployment } from "../../api/calls.ts";
 import { getService, listDeployments, replayCalls } from "../../api/services.ts";
-import { linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { linkTo } from "../../frame/router.ts";
 import { shortId } from "../../model/format.ts";
-import { ActionButton } from "../../parts/deed.tsx";
-import { StateIcon } from "../../parts/mark.tsx";
+import { ActionButton } from "../../parts/action-button.tsx";
+import { StateIcon } from "../../parts/state-icon.tsx";
 import { ReplayProblemNotice } from "../deployments/replay-check.tsx";
 
 const EVERY_MS = 15_000;

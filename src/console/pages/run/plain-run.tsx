@@ -2,7 +2,7 @@ import type { InvocationView } from "#core/api-types/views";
 import type { Journal } from "../../api/run.ts";
 import { copyText } from "../../frame/copy.ts";
 import { useShortcuts } from "../../frame/keys.ts";
-import { setQuery } from "../../frame/place.ts";
+import { setQuery } from "../../frame/router.ts";
 import { printRun } from "../../model/print-run.ts";
 
 interface PlainRunProps {

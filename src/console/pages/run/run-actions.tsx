@@ -1,9 +1,9 @@
 import type { InvocationView } from "#core/api-types/views";
 import { ENDED } from "#core/filter-words/index";
 import { changeInvocation, type InvocationAction, moveToDeployment } from "../../api/calls.ts";
-import { currentView, linkTo, navigate } from "../../frame/place.ts";
-import { ActionButton } from "../../parts/deed.tsx";
-import { rerunObstacleOf } from "./step-deeds.tsx";
+import { currentView, linkTo, navigate } from "../../frame/router.ts";
+import { ActionButton } from "../../parts/action-button.tsx";
+import { rerunObstacleOf } from "./step-actions.tsx";
 
 /**
  * Shows the actions available for a run in its current state. Actions that end the run need a

@@ -1,14 +1,14 @@
 import type { InvocationList } from "#core/api-types/lists";
 import type { InvocationView, SentencePart, TimingView } from "#core/api-types/views";
 import { listInvocations } from "../../api/invocations.ts";
-import { currentView, linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { currentView, linkTo } from "../../frame/router.ts";
 import { formatDuration, truncateMiddle } from "../../model/format.ts";
 import { printTarget } from "../../model/read-steps.ts";
 import { toneOf } from "../../model/sentence.ts";
 import type { Step } from "../../model/step.ts";
-import { StateIcon } from "../../parts/mark.tsx";
 import { SentenceParts } from "../../parts/sentence.tsx";
+import { StateIcon } from "../../parts/state-icon.tsx";
 import { Target } from "../../parts/target.tsx";
 import { BusinessFieldTags } from "../invocations/about.tsx";
 import { CopyAs } from "./copy-as.tsx";

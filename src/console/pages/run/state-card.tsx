@@ -1,13 +1,13 @@
 /** Shows state and promises as they were before a run, or at a chosen time during it. */
 import type { InvocationView, PastValue } from "#core/api-types/views";
 import { getStateHistory } from "../../api/run.ts";
-import { linkTo, linkToObject } from "../../frame/place.ts";
+import { linkTo, linkToObject } from "../../frame/router.ts";
 import { escapeInvisible, formatBytes, oneLine, shortenIds } from "../../model/format.ts";
 import { type StateValueAsOf, stateAsOf, stepAsOf } from "../../model/moments.ts";
 import type { Step } from "../../model/step.ts";
 import { Card } from "../../parts/card.tsx";
-import { StateIcon } from "../../parts/mark.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
+import { StateIcon } from "../../parts/state-icon.tsx";
 import { formatTime } from "../../parts/time.tsx";
 import { useRunResource } from "./run-resource.ts";
 

@@ -1,6 +1,6 @@
 import type { InvocationView, UsualStep } from "#core/api-types/views";
 import { calledStream } from "#core/journal/called-stream";
-import { linkTo, setQuery } from "../../frame/place.ts";
+import { linkTo, setQuery } from "../../frame/router.ts";
 import {
   counted,
   escapeInvisible,
@@ -13,7 +13,7 @@ import { formatTime } from "../../parts/time.tsx";
 import { Attempts } from "./attempts.tsx";
 import { CompleteWait } from "./complete-wait.tsx";
 import type { StepLine } from "./lines.ts";
-import { StepActions } from "./step-deeds.tsx";
+import { StepActions } from "./step-actions.tsx";
 import { StepPayload } from "./step-payload.tsx";
 import { StreamLink } from "./stream-link.tsx";
 

@@ -1,12 +1,12 @@
 import type { HandlerSteps } from "#core/api-types/views";
 import { moveFocus } from "../../frame/focus.ts";
-import { linkTo } from "../../frame/place.ts";
+import { linkTo } from "../../frame/router.ts";
 import type { Axis, TimeInterval } from "../../model/axis.ts";
 import { fitTarget, formatDuration, oneLine, shortenIds } from "../../model/format.ts";
 import { pairsOf } from "../../model/payload-pairs.ts";
 import { printTarget } from "../../model/read-steps.ts";
 import { findUsualStep, isSlow } from "../../model/usual.ts";
-import { StateIcon } from "../../parts/mark.tsx";
+import { StateIcon } from "../../parts/state-icon.tsx";
 import { Pairs } from "../invocations/about.tsx";
 import { lineAsOf, type StepLine } from "./lines.ts";
 

@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import type { HandlerSteps, InvocationView } from "#core/api-types/views";
 import { moveFocus } from "../../frame/focus.ts";
-import { linkTo, navigate } from "../../frame/place.ts";
+import { linkTo, navigate } from "../../frame/router.ts";
 import { layOutAxis } from "../../model/axis.ts";
 import { VirtualRows } from "../../parts/rows.tsx";
 import { useSize } from "../../parts/size.ts";

@@ -2,8 +2,8 @@ import { scopeMetadataOf } from "#core/api-types/registry";
 import type { TargetView } from "#core/api-types/views";
 import { streamInScope } from "#core/journal/called-stream";
 import { getService } from "../../api/services.ts";
-import { linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { linkTo } from "../../frame/router.ts";
 
 interface StreamLinkProps {
   /** The stream's name as the handler wrote it. */

@@ -1,7 +1,7 @@
 import type { ReadonlySignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
-import { STRIP_ROWS, stepAt } from "../../model/lanes.ts";
 import type { Step } from "../../model/step.ts";
+import { STRIP_ROWS, stepAt } from "../../model/strip-rows.ts";
 import { paint, useCanvas } from "../../parts/canvas.ts";
 
 /** A click within this many pixels of a step selects it, since thin steps are hard to hit. */

@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import type { Journal } from "../../api/run.ts";
 import { useShortcuts } from "../../frame/keys.ts";
-import { currentView, setQuery } from "../../frame/place.ts";
+import { currentView, setQuery } from "../../frame/router.ts";
 import type { Axis } from "../../model/axis.ts";
 import { momentsOf, nextMoment } from "../../model/moments.ts";
 import { formatTime } from "../../parts/time.tsx";

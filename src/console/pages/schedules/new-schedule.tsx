@@ -3,8 +3,8 @@ import { readJsonText } from "#base/json-text";
 import { putSchedule } from "../../api/schedules.ts";
 import { listServices } from "../../api/services.ts";
 import { takeFocus } from "../../frame/focus.ts";
-import { currentView, linkTo, navigate } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { currentView, linkTo, navigate } from "../../frame/router.ts";
 import { Form } from "../../parts/form.tsx";
 
 const EXAMPLES = { cron: "0 3 * * *", every: "15m" } as const;

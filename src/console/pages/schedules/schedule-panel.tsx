@@ -1,14 +1,14 @@
 import { useSignal } from "@preact/signals";
 import type { FiringReply, ScheduleReply } from "#core/api-types/schedules";
 import { changeSchedule, deleteSchedule, getSchedule, putSchedule } from "../../api/schedules.ts";
-import { toggle } from "../../frame/flip.ts";
-import { linkTo, navigate } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { linkTo, navigate } from "../../frame/router.ts";
+import { toggle } from "../../frame/toggle.ts";
 import { counted, escapeInvisible, oneLine, shortenIds } from "../../model/format.ts";
-import { ActionButton } from "../../parts/deed.tsx";
+import { ActionButton } from "../../parts/action-button.tsx";
 import { JsonEditor } from "../../parts/json-editor.tsx";
-import { StateIcon } from "../../parts/mark.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
+import { StateIcon } from "../../parts/state-icon.tsx";
 import { Ago, Time } from "../../parts/time.tsx";
 import { MARKS } from "./schedules-page.tsx";
 

@@ -1,13 +1,13 @@
 import type { ScheduleReply } from "#core/api-types/schedules";
 import { listSchedules } from "../../api/schedules.ts";
-import { currentView, linkTo, navigate } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { currentView, linkTo, navigate } from "../../frame/router.ts";
 import { counted, oneLine } from "../../model/format.ts";
-import { StateIcon } from "../../parts/mark.tsx";
 import { EmptyState, PageHead } from "../../parts/page-head.tsx";
 import { VirtualRows } from "../../parts/rows.tsx";
 import { isNarrow } from "../../parts/screen.ts";
 import { LoadStatus } from "../../parts/sentence.tsx";
+import { StateIcon } from "../../parts/state-icon.tsx";
 import { Ago } from "../../parts/time.tsx";
 import { NewSchedule } from "./new-schedule.tsx";
 import { SchedulePanel } from "./schedule-panel.tsx";

@@ -1,7 +1,7 @@
 import type { HandlerSteps, UsualStep } from "#core/api-types/views";
 import { getHandlerSteps } from "../../api/services.ts";
-import { linkTo } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { linkTo } from "../../frame/router.ts";
 import { counted, formatCount, formatDuration, oneLine } from "../../model/format.ts";
 import { wordsOf } from "../../model/usual.ts";
 import { Card } from "../../parts/card.tsx";

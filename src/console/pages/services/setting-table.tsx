@@ -2,11 +2,11 @@ import { useSignal } from "@preact/signals";
 import { describeForecast } from "#core/api-types/expiry";
 import type { ServiceSetting } from "#core/api-types/views";
 import { changeSettings, forecastExpiry, getSettings } from "../../api/services.ts";
-import { toggle } from "../../frame/flip.ts";
 import { takeFocus } from "../../frame/focus.ts";
 import { useResource } from "../../frame/resource.ts";
+import { toggle } from "../../frame/toggle.ts";
 import { escapeInvisible } from "../../model/format.ts";
-import { ActionButton } from "../../parts/deed.tsx";
+import { ActionButton } from "../../parts/action-button.tsx";
 import { Form } from "../../parts/form.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
 

@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import type { SqlRow } from "../../api/client.ts";
-import { linkTo } from "../../frame/place.ts";
+import { linkTo } from "../../frame/router.ts";
 import { escapeInvisible, oneLine } from "../../model/format.ts";
 import { VirtualRows } from "../../parts/rows.tsx";
 import { columnsOf, textOf } from "./to-csv.ts";

@@ -1,5 +1,5 @@
 import { runSql } from "../../api/client.ts";
-import { linkTo } from "../../frame/place.ts";
+import { linkTo } from "../../frame/router.ts";
 import type { Schema } from "../../model/complete-sql.ts";
 import { oneLine } from "../../model/format.ts";
 import { forgetAll, statements } from "./history.ts";

@@ -2,8 +2,8 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import type { StreamDetails } from "#core/api-types/streams";
 import { deleteStream, followStream, getStream } from "../../api/streams.ts";
 import { useShortcuts } from "../../frame/keys.ts";
-import { currentView, linkTo, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { currentView, linkTo, setQuery } from "../../frame/router.ts";
 import {
   counted,
   escapeInvisible,
@@ -12,7 +12,7 @@ import {
   truncateMiddle,
 } from "../../model/format.ts";
 import type { StreamText } from "../../model/stream-text.ts";
-import { ActionButton } from "../../parts/deed.tsx";
+import { ActionButton } from "../../parts/action-button.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { Ago } from "../../parts/time.tsx";
 

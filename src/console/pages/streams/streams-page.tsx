@@ -1,13 +1,13 @@
 import { useSignal } from "@preact/signals";
 import type { ListedStream } from "#core/api-types/streams";
 import { listStreams } from "../../api/streams.ts";
-import { currentView, linkTo, navigate, setQuery } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { currentView, linkTo, navigate, setQuery } from "../../frame/router.ts";
 import { counted, escapeInvisible, formatBytes, truncateMiddle } from "../../model/format.ts";
-import { StateIcon } from "../../parts/mark.tsx";
 import { PageHead } from "../../parts/page-head.tsx";
 import { VirtualRows } from "../../parts/rows.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
+import { StateIcon } from "../../parts/state-icon.tsx";
 import { StreamPanel } from "./stream-panel.tsx";
 
 const ROW = 34;

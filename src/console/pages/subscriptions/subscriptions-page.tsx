@@ -3,10 +3,10 @@ import { listSubscriptions, switchSubscription } from "../../api/subscriptions.t
 import { useResource } from "../../frame/resource.ts";
 import { counted, oneLine } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
-import { ActionButton } from "../../parts/deed.tsx";
-import { StateIcon } from "../../parts/mark.tsx";
+import { ActionButton } from "../../parts/action-button.tsx";
 import { EmptyState, PageHead } from "../../parts/page-head.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
+import { StateIcon } from "../../parts/state-icon.tsx";
 import { Ago } from "../../parts/time.tsx";
 
 const EVERY_MS = 2_000;

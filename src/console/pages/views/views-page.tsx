@@ -1,10 +1,10 @@
 import { useEffect } from "preact/hooks";
 import type { SavedView } from "#core/api-types/saved-views";
 import { deleteView, listViews } from "../../api/views.ts";
-import { currentView, linkTo, navigate } from "../../frame/place.ts";
 import { useResource } from "../../frame/resource.ts";
+import { currentView, linkTo, navigate } from "../../frame/router.ts";
 import { counted, oneLine } from "../../model/format.ts";
-import { ActionButton } from "../../parts/deed.tsx";
+import { ActionButton } from "../../parts/action-button.tsx";
 import { EmptyState, PageHead } from "../../parts/page-head.tsx";
 import { CopyLink } from "../../parts/save-view.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";

@@ -12,9 +12,9 @@ import {
 import { acceptRequest, attach } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
 import { releaseLock, startWaiters } from "../flow-control/admission.ts";
-import { applyTicketMessage } from "../flow-control/answers.ts";
-import { expectTicketRows } from "../flow-control/home/read-ahead.ts";
-import { leaveGroup } from "../groups/home.ts";
+import { expectTicketRows } from "../flow-control/coordinator/read-ahead.ts";
+import { applyTicketMessage } from "../flow-control/ticket-responses.ts";
+import { leaveGroup } from "../groups/coordinator.ts";
 import { applyGroupOrder, applyGroupResult } from "../groups/member.ts";
 import { joinInOrder } from "../groups/record-order.ts";
 import { answer, send } from "../messages.ts";

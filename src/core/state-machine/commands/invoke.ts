@@ -1,6 +1,6 @@
 import { acceptRequest } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
-import { awaitDecision } from "../flow-control/answers.ts";
+import { awaitDecision } from "../flow-control/ticket-responses.ts";
 import { reply } from "../messages.ts";
 import { replyIfEnded } from "../repeated-request.ts";
 import type { Turn } from "../turn.ts";

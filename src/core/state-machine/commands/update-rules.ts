@@ -1,7 +1,7 @@
 import type { CommandOf, PartitionRule } from "../command.ts";
 import { startWaiters } from "../flow-control/admission.ts";
-import { reviewQueues } from "../flow-control/home/limit-home.ts";
-import { resetVirtualTimes } from "../flow-control/home/turns.ts";
+import { resetVirtualTimes } from "../flow-control/coordinator/fair-queueing.ts";
+import { reviewQueues } from "../flow-control/coordinator/limit-coordinator.ts";
 import { waitRuleOf } from "../flow-control/wait-rule.ts";
 import { followRules } from "../objects/follow-rules.ts";
 import type { Turn } from "../turn.ts";

@@ -17,12 +17,18 @@ import { replaceState } from "../replace-state.ts";
 import type { Turn } from "../turn.ts";
 import { changeClaims, claimsOf, needsTickets, replyToWaitingSends, withClaims } from "./claims.ts";
 import { allowAttempt, collectTickets } from "./collect.ts";
-import { unblockPath } from "./home/limit-home.ts";
+import { unblockPath } from "./coordinator/limit-coordinator.ts";
 import { endLease } from "./leases.ts";
-import { acquireSlots, hasCapacity, limitPaths, nextWaiter, releaseSlots } from "./limits.ts";
 import { findPause, pausePathOf } from "./paused-queues.ts";
 import { withLeasedPermits } from "./permits.ts";
 import { returnOnEnd, returnOnHold, returnOnPause, returnOnSuspension } from "./returns.ts";
+import {
+  acquireSlots,
+  hasCapacity,
+  limitPaths,
+  nextWaiter,
+  releaseSlots,
+} from "./slots-and-rules.ts";
 import { WITH_TICKETS } from "./tickets.ts";
 import { hasWaitRule, heldPathOf, isHeld } from "./wait-rule.ts";
 

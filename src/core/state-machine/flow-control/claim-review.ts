@@ -6,7 +6,6 @@ import { CANCELED, type InvocationId, type InvocationStatus } from "#core/model/
 import type { CommandOf, PartitionRule } from "../command.ts";
 import type { Turn } from "../turn.ts";
 import { releaseDirectSlots } from "./admission.ts";
-import { collectorOf, continueWaiting } from "./answers.ts";
 import { ensureClaims } from "./attempts.ts";
 import { awaitedTicket, changeClaims, claimsOf, deadlineOf } from "./claims.ts";
 import { endLease, lacksLease, startLease } from "./leases.ts";
@@ -14,6 +13,7 @@ import { ruledLevels } from "./levels.ts";
 import { answerRequest, expireRequests, withdrawRequests } from "./permits.ts";
 import { returnOnHold, returnUnused } from "./returns.ts";
 import { isCancelled, keptLevels } from "./ticket-plan.ts";
+import { collectorOf, continueWaiting } from "./ticket-responses.ts";
 import { type Claims, type HeldTicket, isRetaken, type Permit, rootOf } from "./tickets.ts";
 
 /**

@@ -8,7 +8,7 @@ import { reply, send } from "../messages.ts";
 import type { PartitionState } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
 import { ruledLevels } from "./levels.ts";
-import { hasFairQueueing, limitPaths } from "./limits.ts";
+import { hasFairQueueing, limitPaths } from "./slots-and-rules.ts";
 import { type Claims, coordinatorOf, type HeldTicket, type WantedTicket } from "./tickets.ts";
 import { hasWaitRule, limitOf } from "./wait-rule.ts";
 

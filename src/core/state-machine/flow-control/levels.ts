@@ -1,6 +1,6 @@
 import type { FlowLimits } from "#core/model/index";
 import type { LimitRule, PartitionRule } from "../command.ts";
-import { matchingRule } from "./limits.ts";
+import { matchingRule } from "./slots-and-rules.ts";
 import { levelsOf } from "./tickets.ts";
 
 /** One level of a path, with the rule that applies to it. */

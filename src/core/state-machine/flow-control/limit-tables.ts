@@ -2,7 +2,7 @@
  * The tables of limits. The name of each row at a coordinator begins with the name of its limit.
  */
 import type { InvocationId } from "#core/model/index";
-import type { Meter } from "./home/meter.ts";
+import type { Meter } from "./coordinator/meter.ts";
 import type { Claims, Ticket } from "./tickets.ts";
 
 /** A ticket as its coordinator stores it, from its arrival to its end. */

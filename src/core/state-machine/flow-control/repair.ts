@@ -8,7 +8,7 @@ import type { CommandOf } from "../command.ts";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import { needsForcedGrant } from "./collect.ts";
-import { sendGrant } from "./home/limit-home.ts";
+import { sendGrant } from "./coordinator/limit-coordinator.ts";
 import { coordinatorOf } from "./tickets.ts";
 
 export function applyRepeatTickets(turn: Turn, command: CommandOf<"wake-limits">): void {

@@ -16,7 +16,7 @@ import type { PartitionRule } from "../command.ts";
 import { signalKey } from "../notification-head.ts";
 import type { PartitionState } from "../partition-state.ts";
 import { ruledLevels } from "./levels.ts";
-import { limitPaths } from "./limits.ts";
+import { limitPaths } from "./slots-and-rules.ts";
 import {
   ALL_LEVELS,
   type Claims,

@@ -14,8 +14,8 @@ import type { PartitionState } from "../partition-state.ts";
 import { hasRun } from "./admission.ts";
 import { needsTickets } from "./claims.ts";
 import { leasedTickets } from "./leases.ts";
-import { limitPaths, matchingRule } from "./limits.ts";
 import { findPause } from "./paused-queues.ts";
+import { limitPaths, matchingRule } from "./slots-and-rules.ts";
 import {
   type Claims,
   type HeldTicket,

@@ -1,5 +1,5 @@
 /** The rule that turns on the feature `waits` in a partition, and carries its settings. */
-import { componentOfName } from "#core/model/flow-metadata";
+import { componentOfName } from "#core/model/flow/flow-metadata";
 import type { InvocationMetadata, InvocationTarget } from "#core/model/index";
 import type { PartitionRule } from "../command.ts";
 import type { PartitionState } from "../partition-state.ts";

@@ -25,6 +25,7 @@ import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import { send, sendLater } from "../messages.ts";
 import type { OutboxMessage } from "../outbox-message.ts";
 import type { Turn } from "../turn.ts";
+import { joinGroup } from "./coordinator.ts";
 import { type GroupMember, type GroupOrder, REFUSED_COMPLETION_ID } from "./group-row.ts";
 import {
   countGroupedCall,
@@ -33,7 +34,6 @@ import {
   startEarlierCalls,
   uncountGroupedCall,
 } from "./grouped-calls.ts";
-import { joinGroup } from "./home.ts";
 import { cancelReplaced } from "./replacement.ts";
 
 const OF_NEW_CALL = {

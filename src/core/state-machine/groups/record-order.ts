@@ -15,8 +15,8 @@ import {
 } from "#core/model/index";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
+import { joinGroup } from "./coordinator.ts";
 import type { Group, GroupJoinRequest, GroupMember, SourceOrder } from "./group-row.ts";
-import { joinGroup } from "./home.ts";
 import { emptyGroup, orderRowId, sendGroupOrder } from "./runs.ts";
 import { setGroupTimer } from "./window.ts";
 

@@ -3,7 +3,7 @@
  * that have an expiry or an index.
  */
 import type { CallFlow, InvocationId, Retention } from "#core/model/index";
-import type { IndexValue } from "#core/model/object-settings";
+import type { IndexValue } from "#core/model/services/object-settings";
 
 /** The expiry and index settings of one service, as a partition rule. */
 export interface ObjectRule {

@@ -1,5 +1,5 @@
 /** Updates an object's index entries and write time in the same record that changes its state. */
-import { fieldReader, stateNameOf } from "#core/model/object-settings";
+import { fieldReader, stateNameOf } from "#core/model/services/object-settings";
 import type { Turn } from "../turn.ts";
 import type { CataloguedService, IndexedValues, ObjectTimes } from "./catalogue.ts";
 

@@ -10,7 +10,7 @@
  * Pure: `advance(attempt, event)` changes the attempt and returns what the shell must do. Journal
  * entries get their order here; what they do to the partition is decided elsewhere.
  */
-import type { CallingHandler } from "#core/model/calling-handler";
+
 import type {
   AttemptEvent,
   AttemptFailure,
@@ -22,6 +22,7 @@ import type {
   JournalEntry,
   Units,
 } from "#core/model/index";
+import type { CallingHandler } from "#core/model/services/calling-handler";
 import type {
   Frame,
   OversizeFrame,

@@ -4,7 +4,7 @@
  */
 
 import { systemScheduler } from "#async/timers";
-import { ResendingTransport } from "../transport/repeating-transport.ts";
+import { ResendingTransport } from "../transport/resending-transport.ts";
 import {
   type OpenRequest,
   type RequestStream,
@@ -16,8 +16,8 @@ import {
 import { DialInExchange } from "./exchange.ts";
 import { partMessage, REQUEST_BYTES_MAX } from "./part.ts";
 import { ResponsePieces } from "./pieces.ts";
-import { RequestDispatcher } from "./taker-line.ts";
-import { isHeartbeat, ResponsePartReader } from "./waiting-answers.ts";
+import { RequestDispatcher } from "./request-dispatcher.ts";
+import { isHeartbeat, ResponsePartReader } from "./response-part-reader.ts";
 
 /** Time that a request waits for handlers, since they may be about to reconnect. */
 const WAIT_MS = 5_000;

@@ -9,7 +9,7 @@ import { GrpcTransport } from "./grpc/grpc-transport.ts";
 import { Http1Transport } from "./http1-transport.ts";
 import { NodeHttp2Transport } from "./node-http2-transport.ts";
 import { OwnHttp2Transport } from "./own-http2/pool.ts";
-import { ResendingTransport } from "./repeating-transport.ts";
+import { ResendingTransport } from "./resending-transport.ts";
 import type { DeploymentAddress, Transport } from "./transport.ts";
 import { TRANSPORT_DEFAULTS, type TransportOptions } from "./transport-options.ts";
 

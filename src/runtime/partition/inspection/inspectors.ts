@@ -13,7 +13,7 @@ import {
   notLeader,
   type PartitionQueryRequest,
   requireLeader,
-} from "./leader-question.ts";
+} from "./leader-query.ts";
 
 /** An inspector's access to a partition that this node leads. */
 export interface InspectedPartition {

@@ -19,7 +19,7 @@ import {
   type PartitionState,
   stateOfAwaited,
 } from "#core/state-machine/index";
-import type { LeaderQueryContext, LeaderQueryNode } from "./leader-question.ts";
+import type { LeaderQueryContext, LeaderQueryNode } from "./leader-query.ts";
 
 /** `left`: the handler waits for other things, or was cancelled. `busy`: it may wait again. */
 export type EndedWait = "left" | "busy";

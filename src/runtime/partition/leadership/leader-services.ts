@@ -7,7 +7,7 @@ import type { BuiltInCalls, NodeInvoker } from "#runtime/invoker/index";
 import type { PartitionTables } from "#runtime/partition-store/index";
 import type { SchemaView } from "#runtime/schema/index";
 import type { Encryption } from "#security/encryption/index";
-import type { InvocationNotifier } from "../changes/invocation-notifier.ts";
+import type { InvocationNotifier } from "../changed-ids/invocation-notifier.ts";
 import type { DigestVerdict } from "../digest/compare-digests.ts";
 import type { PartitionInspection } from "../inspection/inspectors.ts";
 import type { PartitionMetrics } from "../partition-metrics.ts";

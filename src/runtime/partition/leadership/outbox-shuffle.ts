@@ -3,7 +3,7 @@ import type { ByteBudget } from "#async/byte-budget";
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import type { InvocationId } from "#core/model/index";
 import { type DeliveredMessage, type OutboxMessage, receiverOf } from "#core/state-machine/index";
-import { BATCH_MAX, OutboxQueue } from "./outbox-lane.ts";
+import { BATCH_MAX, OutboxQueue } from "./outbox-queue.ts";
 
 export interface OutboxShuffleOptions {
   readonly scheduler: Scheduler;

@@ -33,12 +33,13 @@ import type { PartitionReply, PartitionRequest } from "../client.ts";
 import type { DigestVerdict } from "../digest/compare-digests.ts";
 import { type BuiltCommand, buildCommand, type LoggedRequest } from "../rpc/build-command.ts";
 import { submitSignal } from "../rpc/encrypt-request.ts";
-import { readReply } from "../rpc/find-answer.ts";
+import { readReply } from "../rpc/read-reply.ts";
 import { encryptRequest } from "../rpc/request-kinds.ts";
 import { attemptInput, decryptedInput, NO_SCOPE } from "./attempt-input.ts";
 import { decryptEffect } from "./decrypt-effect.ts";
 import type { DigestCheck } from "./digest-check.ts";
-import { adaptEventsToFormat } from "./event-notes.ts";
+import { dispatchToInvoker } from "./dispatch-to-invoker.ts";
+import { adaptEventsToFormat } from "./event-format.ts";
 import type { LeaderServices } from "./leader-services.ts";
 import type { LeaderStatistics } from "./leader-statistics.ts";
 import type { LeaderTask, TaskContext } from "./leader-task.ts";
@@ -60,7 +61,6 @@ import { streamTask } from "./tasks/stream-task.ts";
 import { TicketRepairTask } from "./tasks/ticket-repair-task.ts";
 import { TimerTask } from "./tasks/timer-task.ts";
 import { WindowReviewTask } from "./tasks/window-review-task.ts";
-import { dispatchToInvoker } from "./tell-invoker.ts";
 import { findHoldersToSuspend } from "./wanted-slots.ts";
 
 /** The caller of a request that needs a record. */

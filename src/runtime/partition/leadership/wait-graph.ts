@@ -10,7 +10,7 @@
 import { decodeJson } from "#base/json-bytes";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
-import { queryGrants } from "../limit-usage/holder-questions.ts";
+import { queryGrants } from "../limit-usage/holder-queries.ts";
 import type { LeaderServices } from "./leader-services.ts";
 import { rotate, type WaitEdges, type WaitEdgesRequest } from "./wait-edges.ts";
 

@@ -1,8 +1,7 @@
 /** Reads the usage of the limit levels in one coordinator partition. */
-import type { LevelUse, QuotaUsage } from "#core/api-types/limits";
+import type { LevelUse, QuotaUsage } from "#core/api-types/limit-usage";
+import { printBudget, printRate } from "#core/model/flow/rate-text";
 import { ANY_CONCURRENCY, formatTime } from "#core/model/index";
-import { printBudget, printRate } from "#core/model/rate-text";
-import { pathOfNode } from "#core/state-machine/flow-control/home/lane-names";
 import {
   backOffOf,
   EMPTY_METER,
@@ -11,12 +10,13 @@ import {
   type MeterReading,
   usedOfRate,
   useOfBudget,
-} from "#core/state-machine/flow-control/home/meter";
+} from "#core/state-machine/flow-control/coordinator/meter";
+import { pathOfNode } from "#core/state-machine/flow-control/coordinator/queue-names";
 import { type LimitLevel, ruledLevels } from "#core/state-machine/flow-control/levels";
 import { blockName, isTagBlock } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
-import { METERS } from "#runtime/partition-store/limit-rows";
+import { METERS } from "#runtime/partition-store/rows/limit-rows";
 import type { InspectedPartition } from "../inspection/inspectors.ts";
 
 /** A page of rows, sorted by name. */

@@ -1,10 +1,10 @@
 /** Samples the limits whose coordinator partitions this node leads. */
 import type { Clock } from "#base/clock";
-import type { LevelUse, RuleHistory, RuleUse } from "#core/api-types/limits";
+import type { LevelUse, RuleHistory, RuleUse } from "#core/api-types/limit-usage";
 import { askLeader, type Inspector } from "../inspection/inspectors.ts";
 import type { PartitionHost } from "../partition-host.ts";
 import { readLevels, type UsagePage } from "./level-use.ts";
-import { coordinatorPartitions } from "./limit-questions.ts";
+import { coordinatorPartitions } from "./limit-queries.ts";
 import { RuleUses } from "./rule-use.ts";
 import { localCoordinator, Sampler } from "./sampler.ts";
 

@@ -1,4 +1,4 @@
-import type { LevelUse, RuleUse } from "#core/api-types/limits";
+import type { LevelUse, RuleUse } from "#core/api-types/limit-usage";
 
 /** Aggregates the usage of levels by rule, and keeps only the busiest levels of each rule. */
 export class RuleUses {

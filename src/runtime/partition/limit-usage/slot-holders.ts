@@ -3,7 +3,7 @@ import { type InvocationId, partitionKeyOf } from "#core/model/index";
 import { type CoordinatorTicket, ticketName } from "#core/state-machine/flow-control/limit-tables";
 import { coordinatorOf, hasLevel, levelsOf } from "#core/state-machine/flow-control/tickets";
 import { type PartitionState, waitOf } from "#core/state-machine/index";
-import { TICKETS } from "#runtime/partition-store/limit-rows";
+import { TICKETS } from "#runtime/partition-store/rows/limit-rows";
 import type { CoordinatorReader, UsagePage } from "./level-use.ts";
 
 /** The slots that one call holds through one ticket, or without a ticket. */

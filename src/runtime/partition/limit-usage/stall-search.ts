@@ -1,16 +1,16 @@
 /** Looks for stalled limits and groups in one partition that this node leads. */
 import { ServerError } from "#core/errors/index";
 import type { InvocationId, InvocationTarget } from "#core/model/index";
-import { pathOfNode } from "#core/state-machine/flow-control/home/lane-names";
-import { headOf } from "#core/state-machine/flow-control/home/turns";
+import { headOf } from "#core/state-machine/flow-control/coordinator/fair-queueing";
+import { pathOfNode } from "#core/state-machine/flow-control/coordinator/queue-names";
 import { type LimitLevel, ruledLevels } from "#core/state-machine/flow-control/levels";
 import { shortageOf } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
-import { GROUPS } from "#runtime/partition-store/group-rows";
+import { GROUPS } from "#runtime/partition-store/rows/group-rows";
 import type { PartitionInspection } from "../inspection/inspectors.ts";
 import type { CallStatus } from "./call-status.ts";
-import { queryCalls } from "./holder-questions.ts";
+import { queryCalls } from "./holder-queries.ts";
 import { type CoordinatorReader, oldestByLevel } from "./level-use.ts";
 import { areAllHolders, type LevelGrants, readGrants } from "./slot-holders.ts";
 import { findStandstill, HOLDERS_MAX, STALL_MS } from "./standstill.ts";

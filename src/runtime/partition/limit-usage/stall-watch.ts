@@ -6,7 +6,7 @@ import { plural } from "#base/plural";
 import { askLeader, type Inspector } from "../inspection/inspectors.ts";
 import type { PartitionHost } from "../partition-host.ts";
 import type { CallStatus } from "./call-status.ts";
-import { coordinatorPartitions } from "./limit-questions.ts";
+import { coordinatorPartitions } from "./limit-queries.ts";
 import { localCoordinator, Sampler } from "./sampler.ts";
 import { type GroupUse, type Stall, type StalledHolder, StallSearch } from "./stall-search.ts";
 

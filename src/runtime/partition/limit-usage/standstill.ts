@@ -13,8 +13,8 @@ import { ticketName } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionInspection } from "../inspection/inspectors.ts";
 import type { CallDependency, CallStatus } from "./call-status.ts";
-import { queryCalls, queryGrants, queryGroupWaits } from "./holder-questions.ts";
-import { queryTicketPositions } from "./limit-questions.ts";
+import { queryCalls, queryGrants, queryGroupWaits } from "./holder-queries.ts";
+import { queryTicketPositions } from "./limit-queries.ts";
 
 /**
  * A stall requires that calls have waited this long, and that nothing has progressed in that time.

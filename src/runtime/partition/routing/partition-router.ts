@@ -13,8 +13,8 @@ import type {
   LeaderQuery,
   LeaderQueryNode,
   PartitionQueryRequest,
-} from "../inspection/leader-question.ts";
-import { ROWS_QUERY, type RowsRequest } from "../inspection/rows-question.ts";
+} from "../inspection/leader-query.ts";
+import { ROWS_QUERY, type RowsRequest } from "../inspection/rows-query.ts";
 import type { DeliveryAcceptance, DeliveryOutcome } from "../leadership/outbox-shuffle.ts";
 import type { PartitionMetrics } from "../partition-metrics.ts";
 import type { PartitionProcessor } from "../processor.ts";
@@ -25,9 +25,9 @@ import {
   forwardedRequestCodec,
   PARTITION_SERVICES,
 } from "./call-codec.ts";
-import { LocalBuckets, type LocalBucketsOptions } from "./home-buckets.ts";
 import { LeaderDirectory } from "./leader-directory.ts";
 import { LeaderRoute } from "./leader-route.ts";
+import { LocalBuckets, type LocalBucketsOptions } from "./local-buckets.ts";
 import { notFresh, PartitionService } from "./partition-service.ts";
 import { RemoteDeliveries } from "./remote-deliveries.ts";
 import { ForwardScanTables, RemoteTables } from "./remote-tables.ts";

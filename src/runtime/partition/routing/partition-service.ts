@@ -7,8 +7,8 @@ import { partitionReplyCodec } from "#core/records/reply-codec";
 import type { Admission } from "../admission.ts";
 import type { Caller } from "../caller.ts";
 import type { PartitionRequest } from "../client.ts";
-import type { LeaderQueryNode } from "../inspection/leader-question.ts";
-import { LEADER_QUERIES } from "../inspection/leader-questions.ts";
+import { LEADER_QUERIES } from "../inspection/leader-queries.ts";
+import type { LeaderQueryNode } from "../inspection/leader-query.ts";
 import { refusalOf } from "../leadership/refusals.ts";
 import { type PartitionMetrics, requestStatusOf } from "../partition-metrics.ts";
 import type { PartitionProcessor } from "../processor.ts";
@@ -28,7 +28,7 @@ import {
 } from "./call-codec.ts";
 import { checkDelivery, checkRequest } from "./incoming-check.ts";
 import type { LeaderDirectory } from "./leader-directory.ts";
-import { ReplyCache } from "./lost-answers.ts";
+import { ReplyCache } from "./reply-cache.ts";
 import type { RoutingObserver } from "./routing-observer.ts";
 
 export interface PartitionServiceOptions {

@@ -2,7 +2,7 @@ import { assert } from "#base/assert";
 import { invocationIdFromBytes, type JournalEntry } from "#core/model/index";
 import type { KeyRange, KeyValueReader, KeyValueRow, ScanOptions } from "#engine";
 import { PartitionTables } from "#runtime/partition-store/index";
-import type { RowsPage, RowsRequest } from "../inspection/rows-question.ts";
+import type { RowsPage, RowsRequest } from "../inspection/rows-query.ts";
 
 /** Most rows in one page. The responding node limits its bytes. */
 const PAGE_ROWS = 256;

@@ -22,9 +22,9 @@ import { lacksScope } from "#runtime/schema/scope-rule";
 import type { Encryption } from "#security/encryption/index";
 import type { DeploymentChoice, PartitionReply, PartitionRequest } from "../client.ts";
 import { buildPutSchedule, buildScheduleChange } from "./build-schedule-command.ts";
-import type { ReadRequest } from "./find-answer.ts";
 import { findOpenPermits } from "./open-permits.ts";
 import { findOpenWriters } from "./open-writers.ts";
+import type { ReadRequest } from "./read-reply.ts";
 import { findRerunFlow } from "./rerun-flow.ts";
 
 /**

@@ -5,7 +5,7 @@ import type { IfContents, InvocationId } from "#core/model/index";
 import { allows, type FormatFeature } from "#core/records/formats";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { Encryption } from "#security/encryption/index";
-import type { RestrictedTarget } from "#security/permissions/limits";
+import type { RestrictedTarget } from "#security/permissions/token-restrictions";
 import type { PartitionRequest } from "../client.ts";
 import type { LoggedRequest } from "./build-command.ts";
 import { encryptImport } from "./encrypt-import.ts";

@@ -1,5 +1,5 @@
 /** Patterns of load that random calls seldom make. Each has limits of its own. */
-import type { LimitUsage } from "#core/api-types/limits";
+import type { LimitUsage } from "#core/api-types/limit-usage";
 import type { ClusterOverview } from "#core/api-types/server";
 import { expectSuccess, startJob } from "../client.ts";
 import type { Feature } from "../feature.ts";

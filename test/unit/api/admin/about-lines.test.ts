@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { readPayloadSummaries, summarisePayloads } from "#api/admin/views/about-lines";
 import type { InspectorContext } from "#api/admin/views/invocation-view";
+import { readPayloadSummaries, summarisePayloads } from "#api/admin/views/payload-summaries";
 import { encodeInput, parseAboutFields, searchedText } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 

@@ -1,8 +1,8 @@
 // Many pages with the same question cost what one costs.
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { type LiveClient, LiveResponses } from "#api/admin/views/live-answers";
+import { type LiveClient, LiveResponses } from "#api/admin/views/live-responses";
 import type { InvocationId } from "#core/model/index";
-import { InvocationNotifier } from "#runtime/partition/changes/invocation-notifier";
+import { InvocationNotifier } from "#runtime/partition/changed-ids/invocation-notifier";
 
 let feed: InvocationNotifier;
 let live: LiveResponses;

@@ -2,7 +2,7 @@
 import { create } from "@bufbuild/protobuf";
 import { FieldDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
 import { describe, expect, test } from "vitest";
-import { aboutPathsOf, summarisePayloads } from "#api/admin/views/about-lines";
+import { aboutPathsOf, summarisePayloads } from "#api/admin/views/payload-summaries";
 import { ContractRegistry, ContractService } from "#api/contracts/index";
 import { readContract } from "#api/contracts/read-contract";
 import { assertPresent } from "#base/assert";

@@ -9,7 +9,7 @@ import { ByteBudget } from "#async/byte-budget";
 import { ServerError } from "#core/errors/index";
 import { readPage } from "#core/state-machine/streams/read-page";
 import type { StreamChunk, StreamHead } from "#core/state-machine/streams/stream-rows";
-import { SecretEncryptor } from "#platform/documents/secret-keeper";
+import { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import type { ServerExchange } from "#platform/listener/server-exchange";
 import { type StreamedResponse, sendParts } from "#platform/listener/streamed-response";
 import type { StreamRead } from "#runtime/streams/stream-service";

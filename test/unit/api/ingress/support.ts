@@ -12,7 +12,7 @@ import type { Random } from "#base/random";
 import type { DeploymentId, InvocationId, InvocationRequest } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { silentMetrics } from "#fixtures/silent-metrics";
-import type { ConnectionInfo } from "#platform/listener/connection-facts";
+import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { IngressResponse, ServerExchange } from "#platform/listener/server-exchange";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";

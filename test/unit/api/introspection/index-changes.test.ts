@@ -9,8 +9,8 @@ import {
   BufferedChange,
   ChangeWriter,
   type RowChange,
-} from "#runtime/partition/feed/change-buffer";
-import { RowReader } from "#runtime/partition/feed/row-reader";
+} from "#runtime/partition/sql-index-feed/change-buffer";
+import { RowReader } from "#runtime/partition/sql-index-feed/row-reader";
 
 test("every byte at every place is lowered as a search expects, or left to the slow way", () => {
   const texts = Array.from({ length: 256 * 5 }, (_, n) =>

@@ -1,7 +1,7 @@
 // Deadlines, and what becomes of requests when their process ends; in virtual time.
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { RequestSlots } from "#api/introspection/process/places";
 import type { QueryProcessOptions } from "#api/introspection/process/query-process";
+import { RequestSlots } from "#api/introspection/process/request-slots";
 import { QuerySupervisor, type SupervisedRequest } from "#api/introspection/process/supervisor";
 import type { ToQueryProcess } from "#api/introspection/queries/worker-protocol";
 import type { Logger } from "#base/logger";

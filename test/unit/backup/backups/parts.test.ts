@@ -8,7 +8,7 @@ import { KEY_DOCUMENT, NewestDocumentsWriter } from "#backup/backups/newest-docu
 import { partBounds } from "#backup/backups/part-bounds";
 import { PartSpool } from "#backup/backups/part-spool";
 import { readPart, writePart } from "#backup/backups/parts";
-import { KEY_DOCUMENT_NAME } from "#security/encryption/key-book";
+import { KEY_DOCUMENT_NAME } from "#security/encryption/key-document";
 import { MemoryStore } from "../snapshots/memory-store.ts";
 
 /** The parts of an image with rows of 1 KiB, each as the numbers of its first and last row. */

@@ -3,6 +3,7 @@
  * of its steps, it ends with the same results. The name of a handler says what it does.
  */
 import { expect } from "vitest";
+import { writePartitionKey } from "#core/model/ids/partition-key";
 import {
   type InvocationId,
   type InvocationTarget,
@@ -10,7 +11,6 @@ import {
   invocationIdFromBytes,
   type JournalCommand,
 } from "#core/model/index";
-import { writePartitionKey } from "#core/model/partition-key";
 import { areSameRules } from "#core/records/row-codec";
 import { type IngestBatch, type PartitionRule, receiverOf } from "#core/state-machine/index";
 import { repliesOf, type TestPartition } from "#fixtures/partition";

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { silentMetrics } from "#fixtures/silent-metrics";
 import type { Entry } from "#raft";
+import { CapacityWaiters } from "../../../../cluster/multiraft/capacity-waiters.ts";
 import { ProposalQueue } from "../../../../cluster/multiraft/proposal-queue.ts";
 import type { RaftMetrics } from "../../../../cluster/multiraft/raft-metrics.ts";
 import type { ReplicaHost } from "../../../../cluster/multiraft/replica-host.ts";
-import { CapacityWaiters } from "../../../../cluster/multiraft/room-waiters.ts";
 
 const KIBIBYTE = 1024;
 const LARGE = 65 * KIBIBYTE;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { EMPTY_CONF_STATE } from "#raft";
 import { findGroupPeerNodes, type GroupMember } from "../../../../cluster/node/close-nodes.ts";
-import { METADATA_GROUP } from "../../../../cluster/placement/replica-places.ts";
+import { METADATA_GROUP } from "../../../../cluster/placement/replica-locations.ts";
 
 const APPLIED_INDEX = 7;
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { revealedJson, Secret } from "#base/secret";
-import { DEFAULT_SETTINGS, rotateSecrets } from "#connectors/events/event-book";
+import { DEFAULT_SETTINGS, rotateSecrets } from "#connectors/events/events-document";
 import { eventOf } from "#connectors/events/outgoing-event";
 import { nextDelayMs } from "#connectors/events/retry";
 import { END_NOTICE_HEADER } from "#core/model/index";

@@ -7,7 +7,7 @@ import {
 import { expect, test } from "vitest";
 import { BatchReader, type RecordSlice } from "#connectors/kafka/client/batch-reader";
 import { DECOMPRESSORS } from "#connectors/kafka/client/decompress";
-import { BatchUnpacker } from "#connectors/kafka/consumer/unpacking";
+import { BatchUnpacker } from "#connectors/kafka/consumer/batch-unpacker";
 
 const MIB = 1024 * 1024;
 const CODECS = ["gzip", "snappy", "lz4", "zstd"] as const;

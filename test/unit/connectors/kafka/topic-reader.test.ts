@@ -3,7 +3,7 @@ import { createRecordsBatch } from "@platformatic/kafka";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { systemScheduler } from "#async/timers";
 import { systemClock } from "#cluster";
-import type { SubscriptionClient } from "#connectors/kafka/consumer/link";
+import type { SubscriptionClient } from "#connectors/kafka/consumer/subscription-client";
 import { TopicReader } from "#connectors/kafka/consumer/topic-reader";
 import type { SourceContext } from "#connectors/subscriptions/source";
 

@@ -1,7 +1,7 @@
 // What a restored cluster makes of the subscriptions of its original, and where they read on.
 import { expect, test } from "vitest";
 import { noteOnRestore } from "#connectors/subscriptions/after-restore";
-import { LowWatermarkReporter } from "#connectors/subscriptions/floors";
+import { LowWatermarkReporter } from "#connectors/subscriptions/low-watermarks";
 import { ProducerLink } from "#connectors/subscriptions/producer-link";
 import {
   type StoredSubscription,

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { backgroundScheduler } from "#async/timers";
 import { encodeJson } from "#base/json-bytes";
 import { deploymentOf } from "#connectors/events/built-in-deployment";
-import { DEFAULT_SETTINGS } from "#connectors/events/event-book";
+import { DEFAULT_SETTINGS } from "#connectors/events/events-document";
 import { RecordFeeder, type RecordFeederOptions } from "#connectors/subscriptions/feeder";
 import type { PartitionAccess } from "#connectors/subscriptions/producer-link";
 import type { StoredSubscription } from "#connectors/subscriptions/subscription-registry";

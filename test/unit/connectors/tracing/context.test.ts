@@ -6,7 +6,7 @@ import {
   traceContextOf,
   traceHeadersOf,
 } from "#core/model/index";
-import { adaptEventsToFormat } from "#runtime/partition/leadership/event-notes";
+import { adaptEventsToFormat } from "#runtime/partition/leadership/event-format";
 import {
   type BuildContext,
   buildCommand,

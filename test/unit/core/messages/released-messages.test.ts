@@ -2,7 +2,7 @@
 // as it had them. Its nodes, and handlers and programs built with it, have to understand today's.
 import fc from "fast-check";
 import { beforeAll, expect, test } from "vitest";
-import { decodeUnprefixed, encodeUnprefixed } from "#base/lone-codec";
+import { decodeUnprefixed, encodeUnprefixed } from "#base/unprefixed-codec";
 import {
   bool,
   bytes,

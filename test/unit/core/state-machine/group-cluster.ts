@@ -1,5 +1,5 @@
 /** Partitions whose messages, timers and handlers a test moves itself. */
-import type { FlowTexts } from "#core/model/flow-metadata";
+import type { FlowTexts } from "#core/model/flow/flow-metadata";
 import {
   type AttemptEvent,
   decodeInputPayload,
@@ -16,7 +16,7 @@ import { WAIT_RULE } from "#fixtures/limit-partitions";
 import { START_MS, type TestPartition } from "#fixtures/partition";
 import { bytes, END, output, requestId } from "#fixtures/partition-commands";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
-import { GROUPS } from "#runtime/partition-store/group-rows";
+import { GROUPS } from "#runtime/partition-store/rows/group-rows";
 import { all, PlainCluster } from "../../backup/resize/plain-cluster.ts";
 
 const decoder = new TextDecoder();

@@ -1,7 +1,7 @@
 // The order of the calls of one object key, of which some wait in groups.
 
 import { expect, test } from "vitest";
-import type { FlowTexts } from "#core/model/flow-metadata";
+import type { FlowTexts } from "#core/model/flow/flow-metadata";
 import type { InvocationRequest } from "#core/model/index";
 import { KEY_GROUPS_MAX } from "#core/state-machine/groups/grouped-calls";
 import { groupedCall } from "#fixtures/grouped-calls";

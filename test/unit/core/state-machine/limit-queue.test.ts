@@ -2,7 +2,7 @@
 // looking at those who cannot.
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { limitPaths } from "#core/state-machine/flow-control/limits";
+import { limitPaths } from "#core/state-machine/flow-control/slots-and-rules";
 import type { LimitWaiter } from "#core/state-machine/index";
 import { LimitQueue } from "#core/state-machine/index";
 import { local } from "#fixtures/partition-commands";

@@ -1,6 +1,6 @@
 // Concurrency limits of scopes.
 import { describe, expect, test } from "vitest";
-import { matchingRule } from "#core/state-machine/flow-control/limits";
+import { matchingRule } from "#core/state-machine/flow-control/slots-and-rules";
 import type { DeliveredMessage, Effect, PartitionRule } from "#core/state-machine/index";
 import { effectsOf, PARTITION_ID, repliesOf, TestPartition } from "#fixtures/partition";
 import {

@@ -1,6 +1,6 @@
 // The ids of events: the same in a restored partition that does the same again, and otherwise new.
 import { describe, expect, test } from "vitest";
-import { mergePartitionMetadata } from "#backup/resize/merge-facts";
+import { mergePartitionMetadata } from "#backup/resize/merge-metadata";
 import {
   type AttemptEvent,
   eventTargetOf,
@@ -39,7 +39,7 @@ import {
 } from "#fixtures/partition-commands";
 import { ingest } from "#fixtures/partition-producers";
 import { loadNamedRows } from "#runtime/partition/named-rows";
-import { INITIAL_METADATA } from "#runtime/partition-store/facts";
+import { INITIAL_METADATA } from "#runtime/partition-store/metadata/partition-metadata";
 
 const DAY_MS = KEPT.completionMs;
 const ONE = local("one");

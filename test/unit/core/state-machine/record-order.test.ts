@@ -1,6 +1,6 @@
 // The records of one source reach the home of their group in any order, and join it in theirs.
 import { expect, test } from "vitest";
-import type { FlowTexts } from "#core/model/flow-metadata";
+import type { FlowTexts } from "#core/model/flow/flow-metadata";
 import { changeGroup } from "#core/state-machine/index";
 import { groupedCall } from "#fixtures/grouped-calls";
 import type { TestPartition } from "#fixtures/partition";

@@ -16,12 +16,12 @@ import { readUsed } from "#runtime/calls/call-flow";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import { resolveCallee } from "#runtime/calls/scheduled-call";
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
-import { planAttempt } from "#runtime/invoker/attempt-plan";
-import { CallResolver } from "#runtime/invoker/call-resolver";
+import { planAttempt } from "#runtime/invoker/execution/attempt-plan";
+import { CallResolver } from "#runtime/invoker/execution/call-resolver";
 import type { AttemptInput } from "#runtime/invoker/index";
 import { type RuleDocument, SchemaRegistry, SchemaSnapshot } from "#runtime/schema/index";
 import { Encryption } from "#security/encryption/encryption";
-import { activateKeys, createKeyDocument, keyRingOf } from "#security/encryption/key-book";
+import { activateKeys, createKeyDocument, keyRingOf } from "#security/encryption/key-document";
 import {
   CountingRandom,
   FakeClock,

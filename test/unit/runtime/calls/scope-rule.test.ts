@@ -13,7 +13,7 @@ import { invocationIdOf } from "#runtime/calls/call-subject";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import { resolveCallee } from "#runtime/calls/scheduled-call";
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
-import { CallResolver } from "#runtime/invoker/call-resolver";
+import { CallResolver } from "#runtime/invoker/execution/call-resolver";
 import { SchemaRegistry, SchemaSnapshot } from "#runtime/schema/index";
 import {
   CountingRandom,

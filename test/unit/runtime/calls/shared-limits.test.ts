@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { compileTemplate } from "#core/model/call-template";
+import { compileTemplate } from "#core/model/flow/call-template";
 import { findSharedLimits } from "#runtime/calls/shared-limits";
 import type { SchemaView } from "#runtime/schema/index";
 

@@ -1,6 +1,6 @@
 // Lists of objects whose state is Python's JSON, or no JSON at all.
 import { expect, test } from "vitest";
-import { fieldReader } from "#core/model/object-settings";
+import { fieldReader } from "#core/model/services/object-settings";
 import type { ObjectRule } from "#core/state-machine/objects/catalogue";
 import { listsOf, noteRule, ObjectPartition } from "#fixtures/object-partition";
 import { TestPartition } from "#fixtures/partition";

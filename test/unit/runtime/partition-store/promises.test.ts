@@ -6,7 +6,7 @@ import { CRAMPED, effectsOf, PARTITION_ID, TestPartition } from "#fixtures/parti
 import { command, invoke, local, objectTarget, output, PIN } from "#fixtures/partition-commands";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import { TABLES, tablePrefix } from "#runtime/partition-store/keys";
-import { putMarker } from "#runtime/partition-store/marker";
+import { putMarker } from "#runtime/partition-store/metadata/marker";
 
 const id = local("one");
 const KEY = "/Object/k";

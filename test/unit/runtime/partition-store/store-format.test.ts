@@ -4,8 +4,11 @@ import { decode, encode, field, message, uint } from "#base/wire-codec";
 import { MemoryEngine, WriteBatch } from "#engine";
 import { PARTITION_ID, TestPartition } from "#fixtures/partition";
 import { invoke, local } from "#fixtures/partition-commands";
-import { INITIAL_METADATA, partitionMetadataCodec } from "#runtime/partition-store/facts";
 import { TABLES, tablePrefix } from "#runtime/partition-store/keys";
+import {
+  INITIAL_METADATA,
+  partitionMetadataCodec,
+} from "#runtime/partition-store/metadata/partition-metadata";
 
 interface Versions {
   readonly appliedIndex: number;

@@ -6,7 +6,7 @@ import {
   type Future,
   NOTIFICATION_TYPES,
 } from "#core/model/index";
-import { AWAITED, findAwaited } from "#runtime/partition/feed/awaited";
+import { AWAITED, findAwaited } from "#runtime/partition/sql-index-feed/awaited";
 
 const RESULT_COMPLETION = 11 << 3;
 const NOTHING = { completions: [], signals: [], namedSignals: [], nested: [] };

@@ -5,7 +5,7 @@ import type { InvocationId } from "#core/model/index";
 import { FakeCluster, idIn } from "#fixtures/partition-cluster";
 import { bytes, request, target } from "#fixtures/partition-commands";
 import { Encryption } from "#security/encryption/encryption";
-import { activateKeys, createKeyDocument, keyRingOf } from "#security/encryption/key-book";
+import { activateKeys, createKeyDocument, keyRingOf } from "#security/encryption/key-document";
 
 let cluster: FakeCluster;
 

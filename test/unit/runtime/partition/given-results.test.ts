@@ -6,7 +6,7 @@ import { bytes, request, target } from "#fixtures/partition-commands";
 import type { PartitionRequest } from "#runtime/partition/index";
 import { requireFormat } from "#runtime/partition/rpc/request-kinds";
 import { Encryption } from "#security/encryption/encryption";
-import { createKeyDocument, keyRingOf } from "#security/encryption/key-book";
+import { createKeyDocument, keyRingOf } from "#security/encryption/key-document";
 
 const invocationId = idIn(0, "first");
 const kept = { invocationId, deployment: { kind: "keep" } } as const;

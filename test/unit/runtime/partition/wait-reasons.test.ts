@@ -8,7 +8,7 @@ import { ASK, DAY_MS, daily, failed, STARTED, tokens } from "#fixtures/limit-eve
 import { LimitPartitions, limitRule } from "#fixtures/limit-partitions";
 import { invoke, local, target } from "#fixtures/partition-commands";
 import { readLevels } from "#runtime/partition/limit-usage/level-use";
-import { limitInspectors } from "#runtime/partition/limit-usage/limit-questions";
+import { limitInspectors } from "#runtime/partition/limit-usage/limit-queries";
 import { readGrants } from "#runtime/partition/limit-usage/slot-holders";
 
 const wait = (world: LimitPartitions, name: string) =>

@@ -9,7 +9,7 @@ import {
 } from "#core/model/index";
 import { command } from "#fixtures/partition-commands";
 import type { AttemptInput, InvokerOptions } from "#runtime/invoker/index";
-import { adaptEventsToFormat } from "#runtime/partition/leadership/event-notes";
+import { adaptEventsToFormat } from "#runtime/partition/leadership/event-format";
 import { TrialCounts } from "#runtime/releases/trial-counts";
 import { judgeRelease } from "#runtime/releases/verdict";
 import { DEFAULT_POLICY, type Release, releaseNameOf } from "#runtime/schema/release";

@@ -9,7 +9,7 @@ import {
   encodeRuleDocument,
   putRules,
   ZONED_BUDGETS_MAX,
-} from "#runtime/schema/rule-book";
+} from "#runtime/schema/rule-document";
 import { applyRuleSet } from "#runtime/schema/rule-sets";
 
 const NOW_MS = Date.UTC(2026, 11, 27);

@@ -1,7 +1,11 @@
 // Queues that are paused, as the cluster keeps them: beside the rules.
 import { expect, test } from "vitest";
 import { RuleRegistry } from "#runtime/schema/index";
-import { EMPTY_RULE_DOCUMENT, PAUSED_QUEUES_MAX, withQueuePaused } from "#runtime/schema/rule-book";
+import {
+  EMPTY_RULE_DOCUMENT,
+  PAUSED_QUEUES_MAX,
+  withQueuePaused,
+} from "#runtime/schema/rule-document";
 import { MemoryDocuments, SILENT_LOGGER } from "../../../integration/admin/admin-harness.ts";
 
 const RULE = { pattern: "a", concurrency: 1, description: undefined, disabled: false } as const;

@@ -5,7 +5,7 @@ import type { DeploymentId, InvocationId } from "#core/model/index";
 import { cart, type Registering, register } from "#fixtures/release-registry";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { declaredRules } from "#node/partition-rules";
-import { planAttempt } from "#runtime/invoker/attempt-plan";
+import { planAttempt } from "#runtime/invoker/execution/attempt-plan";
 import type { AttemptInput } from "#runtime/invoker/invoker-contract";
 import { deleteDeployments } from "#runtime/schema/deployment-changes";
 import { SchemaSnapshot } from "#runtime/schema/index";
@@ -18,7 +18,7 @@ import {
   requireRelease,
   withRelease,
 } from "#runtime/schema/release-changes";
-import { EMPTY_RULE_DOCUMENT } from "#runtime/schema/rule-book";
+import { EMPTY_RULE_DOCUMENT } from "#runtime/schema/rule-document";
 import { EMPTY_SCHEMA_DOCUMENT, type SchemaDocument } from "#runtime/schema/schema-document";
 import { modifyService } from "#runtime/schema/service-changes";
 import { drawSide } from "#runtime/schema/split";

@@ -1,8 +1,8 @@
 // What Stet says about metadata and rules: what is in force, and what has no effect.
 import { describe, expect, test } from "vitest";
 import { getService } from "#api/admin/routes/services";
+import { hashPattern } from "#core/model/flow/rule-pattern";
 import type { ManifestOptions } from "#core/model/index";
-import { hashPattern } from "#core/model/rule-pattern";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { unknownMetadata, unmatchedLimits } from "#node/partition-rules";
 import {

@@ -1,9 +1,9 @@
 // Patterns with texts that a path has as hashes, and durations in months.
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
+import { findWrittenPatternProblem, hashPattern } from "#core/model/flow/rule-pattern";
 import { parseRate } from "#core/model/index";
-import { parseExpiresAfter } from "#core/model/object-settings";
-import { findWrittenPatternProblem, hashPattern } from "#core/model/rule-pattern";
+import { parseExpiresAfter } from "#core/model/services/object-settings";
 import { RuleRegistry } from "#runtime/schema/index";
 import {
   FakeClock,

@@ -1,6 +1,6 @@
 // What a node makes of a handler's call of `stet.streams`, before anything is written.
 import { expect, test } from "vitest";
-import type { CallingHandler } from "#core/model/calling-handler";
+import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { CallRequest } from "#core/service-protocol/index";
 import { bytes, remote } from "#fixtures/partition-commands";
 import { BOUNDS } from "#fixtures/stream-commands";

@@ -11,7 +11,7 @@ import {
 } from "#security/auth/identity";
 import { knownTokens } from "#security/auth/known-tokens";
 import { LOCAL_SOCKET } from "#security/auth/local-socket";
-import { type StoredToken, TOKEN_FORMAT } from "#security/auth/token-book";
+import { type StoredToken, TOKEN_FORMAT } from "#security/auth/token-list";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { parseRate, perSecond } from "#security/permissions/rate";
 import { FAKE_CLOCK, FakeLogger } from "../../api/ingress/support.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Secret } from "#base/secret";
-import { createSecret } from "#security/auth/token-book";
+import { createSecret } from "#security/auth/token-list";
 import { withoutCredentials } from "#security/auth/without-credentials";
 
 const NOTHING = { accepted: undefined, findProviderToken: undefined };

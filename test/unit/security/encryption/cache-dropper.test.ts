@@ -5,7 +5,7 @@ import { ContentCaches } from "#core/model/index";
 import { bytes, local, target } from "#fixtures/partition-commands";
 import { watchAttempts } from "#node/health/deployment-conditions";
 import type { FinishedAttempt } from "#runtime/invoker/index";
-import { ReplyCache } from "#runtime/partition/routing/lost-answers";
+import { ReplyCache } from "#runtime/partition/routing/reply-cache";
 import { CacheDropper } from "#security/encryption/cache-dropper";
 
 type Parts = ConstructorParameters<typeof CacheDropper>;

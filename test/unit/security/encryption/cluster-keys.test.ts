@@ -11,7 +11,7 @@ import type { Membership, NodeCalls } from "#cluster";
 import type { DocumentCopyReport } from "#platform/documents/document-copies";
 import type { DocumentStore, StoredDocument } from "#platform/documents/versioned-document";
 import { ClusterKeys } from "#security/encryption/cluster-keys";
-import type { KeyDocument } from "#security/encryption/key-book";
+import type { KeyDocument } from "#security/encryption/key-document";
 import { openMasterKeys } from "#security/encryption/master-key";
 import { MemoryDocuments, SILENT_LOGGER } from "../../../integration/admin/admin-harness.ts";
 

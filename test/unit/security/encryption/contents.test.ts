@@ -23,7 +23,7 @@ import {
   destroyKey,
   keyRingOf,
   rotateKey,
-} from "#security/encryption/key-book";
+} from "#security/encryption/key-document";
 
 const SECRET = "very secret";
 const bytes = Buffer.from(SECRET);

@@ -12,7 +12,7 @@ import {
   shortenText,
 } from "#core/model/index";
 import { Encryption } from "#security/encryption/encryption";
-import { activateKeys, createKeyDocument, keyRingOf } from "#security/encryption/key-book";
+import { activateKeys, createKeyDocument, keyRingOf } from "#security/encryption/key-document";
 
 const book = createKeyDocument("master", 0);
 const encryption = new Encryption(keyRingOf(activateKeys(book, true)), true);

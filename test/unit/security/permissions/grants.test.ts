@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import type { Operation } from "#base/operation";
-import type { RoleRules } from "#core/model/role-names";
+import type { RoleRules } from "#core/model/security/role-names";
 import { describeRights, matchRights, rightsFor } from "#security/permissions/grants";
-import { isWithinRestrictions } from "#security/permissions/limits";
 import { mayUse } from "#security/permissions/roles";
+import { isWithinRestrictions } from "#security/permissions/token-restrictions";
 
 const RULES: RoleRules = {
   staff: "reader",

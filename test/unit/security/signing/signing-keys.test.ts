@@ -2,11 +2,11 @@ import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
 import { hideSignedTokens } from "#core/model/index";
 import { FOLLOWED_DOCUMENTS, restoresNewestVersion } from "#platform/documents/document-table";
-import { SecretEncryptor } from "#platform/documents/secret-keeper";
+import { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import type { DocumentStore } from "#platform/documents/versioned-document";
 import { Encryption } from "#security/encryption/encryption";
-import { createKeyDocument, keyRingOf } from "#security/encryption/key-book";
-import { isPrefixWithin } from "#security/permissions/limits";
+import { createKeyDocument, keyRingOf } from "#security/encryption/key-document";
+import { isPrefixWithin } from "#security/permissions/token-restrictions";
 import type { SignedGrant } from "#security/signing/grant";
 import { SigningKeys } from "#security/signing/signing-keys";
 import {

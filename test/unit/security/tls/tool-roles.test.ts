@@ -3,7 +3,7 @@ import { type PeerCertificate, TLSSocket } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { ALL_ROUTES } from "#api/admin/index";
 import { SERVICES } from "#base/service-table";
-import { ROLE_NAMES } from "#core/model/role-names";
+import { ROLE_NAMES } from "#core/model/security/role-names";
 import { NODE_PAGES } from "#security/permissions/node-pages";
 import { mayUse } from "#security/permissions/roles";
 import { createPersonNames } from "#security/tls/person-names";

@@ -8,7 +8,7 @@ import {
   TransportError,
   type TransportStats,
 } from "../transport.ts";
-import { GrpcPayloadReader, grpcPayloadPrefix } from "./piece-reader.ts";
+import { GrpcPayloadReader, grpcPayloadPrefix } from "./payload-reader.ts";
 
 /** Path of the service's only method. */
 export const EXCHANGE_PATH = "/stet.deployment.v1.Deployment/Exchange";

@@ -16,10 +16,10 @@ import {
   TransportError,
   type TransportStats,
 } from "../transport.ts";
+import { BufferedStream } from "./buffered-stream.ts";
 import { decodeResult, encodeEvent, LAMBDA_PAYLOAD_BYTES_MAX } from "./lambda-event.ts";
 import { errorNameOf, lambdaFailureOf } from "./lambda-failure.ts";
 import { LambdaThrottle } from "./throttle.ts";
-import { BufferedStream } from "./whole-stream.ts";
 
 export interface LambdaTransportOptions {
   readonly arn: string;

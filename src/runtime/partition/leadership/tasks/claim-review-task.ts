@@ -4,7 +4,7 @@ import { needsReview } from "#core/state-machine/flow-control/claim-review";
 import type { Claims } from "#core/state-machine/flow-control/tickets";
 import { hasWaitRule } from "#core/state-machine/flow-control/wait-rule";
 import { isTargetLimited } from "#core/state-machine/index";
-import { CLAIMS } from "#runtime/partition-store/limit-rows";
+import { CLAIMS } from "#runtime/partition-store/rows/limit-rows";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 import type { UnusedGrants } from "../paused-services.ts";
 

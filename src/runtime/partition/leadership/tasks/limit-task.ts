@@ -1,7 +1,7 @@
 import type { ScheduledCall } from "#base/clock";
-import { isIdle } from "#core/state-machine/flow-control/home/meter";
+import { isIdle } from "#core/state-machine/flow-control/coordinator/meter";
 import type { Effect } from "#core/state-machine/index";
-import { METERS } from "#runtime/partition-store/limit-rows";
+import { METERS } from "#runtime/partition-store/rows/limit-rows";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
 /** Longest delay of a system timer. For later due times, the timer is re-armed. */

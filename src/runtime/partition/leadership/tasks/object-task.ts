@@ -1,6 +1,6 @@
 import { sleep } from "#async/sleep";
 import type { ScheduledCall } from "#base/clock";
-import { withoutInput } from "#core/model/flow-metadata";
+import { withoutInput } from "#core/model/flow/flow-metadata";
 import { splitInstance } from "#core/model/index";
 import { allows } from "#core/records/formats";
 import type { Effect } from "#core/state-machine/index";

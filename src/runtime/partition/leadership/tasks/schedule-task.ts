@@ -1,6 +1,6 @@
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
+import { ScheduleProblems } from "../schedule-problems.ts";
 import { ScheduleRunner } from "../schedule-runner.ts";
-import { ScheduleProblems } from "../schedule-troubles.ts";
 
 export interface ScheduleTask extends LeaderTask {
   readonly runner: ScheduleRunner;

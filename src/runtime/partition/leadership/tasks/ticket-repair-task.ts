@@ -1,8 +1,8 @@
 import type { ScheduledCall } from "#base/clock";
 import type { InvocationId } from "#core/model/index";
 import { coordinatorOf } from "#core/state-machine/flow-control/tickets";
-import { CLAIMS, TICKETS } from "#runtime/partition-store/limit-rows";
-import type { RowLayout } from "#runtime/partition-store/row-layout";
+import { CLAIMS, TICKETS } from "#runtime/partition-store/rows/limit-rows";
+import type { RowLayout } from "#runtime/partition-store/tables/row-layout";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
 const FIRST_ROUND_MS = 5_000;

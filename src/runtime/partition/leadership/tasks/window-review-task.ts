@@ -1,6 +1,6 @@
 import { sleep } from "#async/sleep";
 import type { Effect, Timer } from "#core/state-machine/index";
-import { GROUPS } from "#runtime/partition-store/group-rows";
+import { GROUPS } from "#runtime/partition-store/rows/group-rows";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
 const TIMERS_MAX = 256;

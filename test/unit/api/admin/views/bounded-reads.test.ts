@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { AdminServices } from "#api/admin/admin-services";
-import { addPayloadSummaries } from "#api/admin/views/add-about";
+import { addPayloadSummaries } from "#api/admin/views/add-payload-summaries";
 import { createInspectors, queryPartition } from "#api/admin/views/inspectors";
 import { sampleHandlerRuns } from "#api/admin/views/usual-steps";
 import { decodeJson, encodeJson } from "#base/json-bytes";
@@ -13,7 +13,7 @@ import { ContentCaches } from "#core/model/index";
 import { FakeCluster, idIn } from "#fixtures/partition-cluster";
 import { request, target } from "#fixtures/partition-commands";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
-import { QueueTable } from "#runtime/partition-store/queue-table";
+import { QueueTable } from "#runtime/partition-store/tables/queue-table";
 import { SchemaSnapshot } from "#runtime/schema/index";
 
 const MIB = 1024 * 1024;

@@ -1,7 +1,7 @@
 // What a token with limits learns of the use of limits.
 import { expect, test } from "vitest";
 import { viewLimitUsage } from "#api/admin/routes/limit-usage";
-import type { LimitUsage } from "#core/api-types/limits";
+import type { LimitUsage } from "#core/api-types/limit-usage";
 
 const level = (path: string) => ({
   ...{ path, rule: "*", concurrency: 1, running: 1, waiting: 2, oldest_at: null },

@@ -1,7 +1,7 @@
 // Whoever looks at a run whose deployment was removed is told so, and how it can go on.
 import { beforeEach, describe, expect, test } from "vitest";
 import { describeInvocation } from "#api/admin/views/describe-invocation";
-import { sentenceText } from "#api/admin/views/describe-lines";
+import { sentenceText } from "#api/admin/views/describe-list-rows";
 import { findMissingCode, type InvocationRouting } from "#api/admin/views/missing-code";
 import type { DeploymentId } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";

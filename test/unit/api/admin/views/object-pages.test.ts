@@ -2,7 +2,7 @@
 // every leader stops after so many objects.
 import { expect, test } from "vitest";
 import { objectRoutes } from "#api/admin/routes/view-objects";
-import type { LiveQuery } from "#api/admin/views/live-answers";
+import type { LiveQuery } from "#api/admin/views/live-responses";
 import { listObjectsWithinLimits, type ObjectsQuery } from "#api/admin/views/object-list";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ObjectList } from "#core/api-types/views";

@@ -1,7 +1,7 @@
 // Where the time of an invocation goes, and what is said of it.
 import { describe, expect, test } from "vitest";
 import { describeTiming } from "#api/admin/views/describe-timing";
-import { readStepsInChunks } from "#api/admin/views/in-turns";
+import { readStepsInChunks } from "#api/admin/views/in-chunks";
 import { type TimeSpent, timeSpentBy } from "#api/admin/views/time-spent";
 import { usualStepsIn } from "#api/admin/views/usual-steps";
 import { criticalPath, type Step, stepNamePatternOf, stepsIn } from "#core/journal/index";

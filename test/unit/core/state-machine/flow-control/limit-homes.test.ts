@@ -1,7 +1,7 @@
 // Method: records are applied directly to the partition of the calls and to that of the home.
 import { describe, expect, test } from "vitest";
 import { type AttemptEvent, failureOf } from "#core/model/index";
-import { periodEndMs } from "#core/state-machine/flow-control/home/calendar";
+import { periodEndMs } from "#core/state-machine/flow-control/coordinator/calendar";
 import { ASK, acquire, DAY_MS, daily, failed, STARTED, tokens } from "#fixtures/limit-events";
 import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
 

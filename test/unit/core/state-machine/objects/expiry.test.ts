@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from "vitest";
-import type { FlowTexts } from "#core/model/flow-metadata";
+import type { FlowTexts } from "#core/model/flow/flow-metadata";
 import { failureOf, type InvocationId, splitInstance } from "#core/model/index";
 import { EXPIRY_HANDLERS_MAX } from "#core/state-machine/objects/expiry";
 import { groupedCall } from "#fixtures/grouped-calls";

@@ -1,6 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { GrpcPayloadReader, grpcPayloadPrefix } from "#runtime/invoker/transport/grpc/piece-reader";
+import {
+  GrpcPayloadReader,
+  grpcPayloadPrefix,
+} from "#runtime/invoker/transport/grpc/payload-reader";
 
 function read(chunks: readonly Uint8Array[]): { readonly bytes: Buffer; readonly rest: boolean } {
   const parts: Buffer[] = [];

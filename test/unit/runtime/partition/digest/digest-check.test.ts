@@ -4,7 +4,7 @@ import { WriteBatch } from "#engine";
 import { FakeCluster, idIn, type SlowEngine, until } from "#fixtures/partition-cluster";
 import { request } from "#fixtures/partition-commands";
 import { compareDigests } from "#runtime/partition/digest/compare-digests";
-import { DigestHistory } from "#runtime/partition/digest/digest-book";
+import { DigestHistory } from "#runtime/partition/digest/digest-history";
 import { partitionRange } from "#runtime/partition-store/index";
 
 let cluster: FakeCluster;

@@ -17,7 +17,7 @@ import { ScheduleRunner } from "#runtime/partition/leadership/schedule-runner";
 import { type BuildContext, buildCommand } from "#runtime/partition/rpc/build-command";
 import { SchemaRegistry } from "#runtime/schema/index";
 import { Encryption } from "#security/encryption/encryption";
-import { activateKeys, createKeyDocument, keyRingOf } from "#security/encryption/key-book";
+import { activateKeys, createKeyDocument, keyRingOf } from "#security/encryption/key-document";
 import {
   CountingRandom,
   FakeClock,

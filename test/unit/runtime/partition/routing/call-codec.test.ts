@@ -8,8 +8,8 @@ import { bytes, DEPLOYMENT, local, request, schedule } from "#fixtures/partition
 import { appendOf, batchOf } from "#fixtures/stream-commands";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
-import { ATTEMPTS_QUERY } from "#runtime/partition/inspection/leader-questions";
-import { ROWS_QUERY } from "#runtime/partition/inspection/rows-question";
+import { ATTEMPTS_QUERY } from "#runtime/partition/inspection/leader-queries";
+import { ROWS_QUERY } from "#runtime/partition/inspection/rows-query";
 import {
   decodeAnswer,
   encodeAnswer,

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { systemScheduler } from "#async/timers";
 import { bytes, KEPT, local, NOT_KEPT, request } from "#fixtures/partition-commands";
 import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
-import { ReplyCache } from "#runtime/partition/routing/lost-answers";
+import { ReplyCache } from "#runtime/partition/routing/reply-cache";
 
 const id = local("called");
 

@@ -2,7 +2,7 @@
 // upgraded: questions and answers stay what they were, to the byte.
 import { expect, test } from "vitest";
 import { decode, encode } from "#base/wire-codec";
-import { LEADER_QUERIES } from "#runtime/partition/inspection/leader-questions";
+import { LEADER_QUERIES } from "#runtime/partition/inspection/leader-queries";
 
 const ID = "inv_182lrYEnoiP53OHhp9SfuwGtlySdCs7Qpo";
 const ID_HEX = Buffer.from(ID).toString("hex");

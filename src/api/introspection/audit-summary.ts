@@ -1,0 +1,81 @@
+/**
+ * Summarizes a statement for the audit log, which does not record its text because that may hold
+ * secrets.
+ */
+
+import { awaitTimeSlice, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-throttle";
+import { TABLES } from "./catalogue.ts";
+
+/**
+ * The summary of a statement. It has only names from the catalogue, and identifiers that Stet
+ * stores unencrypted anyway.
+ */
+export interface StatementAuditSummary {
+  readonly tables: readonly string[];
+  /** The mentioned columns of these tables, with `*` and payload columns first. */
+  readonly columns: readonly string[];
+  /**
+   * The literals with which the statement compares ids, services, keys and scopes, such as
+   * `service_key=ada`.
+   */
+  readonly names: readonly string[];
+}
+
+const PIECE_LENGTH = 32 * 1024;
+/** A word or a comparison that begins in a piece may end this many characters after that piece. */
+const OVERLAP = 2 * 1024;
+const NAMES_MAX = 100;
+
+const KNOWN: ReadonlySet<string> = new Set([
+  "*",
+  ...[...TABLES.values()].flatMap((table) => [table, ...table.columns].map(({ name }) => name)),
+]);
+const NAMING = /^(?:id|scope|stream|(?:target_)?(?:service_name|service_key|handler_name))$/;
+/** With these flags, `\w` matches every letter whose lower case is an ASCII letter. */
+const WORD = /\w+|\*(?!\))/giu;
+const LITERAL = /'((?:[^']|''){0,256})'(?!')/g;
+const COMPARED = new RegExp(
+  String.raw`"?\s{0,20}(?:=\s{0,20}${LITERAL.source}|in\s{0,20}\((?:\s{0,20}${LITERAL.source},?)+)`,
+  "iy",
+);
+
+/**
+ * Scans every word of a statement, including comments and literals. The result may name too many
+ * tables, but no way of writing the statement can hide a table, and the statement need not be
+ * valid.
+ */
+export async function summarizeForAudit(sql: string): Promise<StatementAuditSummary> {
+  const words = new Set<string>();
+  const names: string[] = [];
+  for (let start = 0; start < sql.length; start += PIECE_LENGTH) {
+    if (sql.length > UNTHROTTLED_BODY_BYTES) await awaitTimeSlice();
+    // Include the preceding character, so that the tail of a word is not mistaken for a whole word.
+    const before = Math.min(start, 1);
+    const piece = sql.slice(start - before, start + PIECE_LENGTH + OVERLAP);
+    for (const { 0: written, index } of piece.matchAll(WORD)) {
+      const word = written.toLowerCase();
+      if (index < before || index >= before + PIECE_LENGTH || !KNOWN.has(word)) continue;
+      words.add(word);
+      if (names.length >= NAMES_MAX || !NAMING.test(word)) continue;
+      names.push(...comparedAt(piece, index + written.length).map((name) => `${word}=${name}`));
+    }
+  }
+  const tables = [...TABLES.values()].filter(({ name }) => words.has(name));
+  const columns = new Set([
+    "*",
+    ...tables.flatMap(({ payloads = [] }) => payloads),
+    ...tables.flatMap((table) => table.columns.map(({ name }) => name)),
+  ]);
+  return {
+    tables: tables.map(({ name }) => name),
+    columns: [...columns].filter((name) => words.has(name)),
+    names: [...new Set(names)],
+  };
+}
+
+/** Returns the literals of `= 'a'` or `IN ('a', 'b')` at a position. */
+function comparedAt(piece: string, at: number): readonly string[] {
+  COMPARED.lastIndex = at;
+  const literals = (COMPARED.exec(piece)?.[0] ?? "").matchAll(LITERAL);
+  return [...literals].map(([, text = ""]) => text.replaceAll("''", "'"));
+}

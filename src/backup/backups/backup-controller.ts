@@ -1,0 +1,423 @@
+import { backoffMs } from "#async/backoff";
+import { sleep } from "#async/sleep";
+import type { BackupFailure, BackupStatus, RunningBackup } from "#core/api-types/backups";
+import { ServerError } from "#core/errors/index";
+import { type BackupCatalog, type CatalogEntry, isoTime } from "./backup-format.ts";
+import { type BackupHost, isAutomatic } from "./backup-host.ts";
+import type { CatalogEditor } from "./catalog.ts";
+import { Cutter, requireCuts } from "./cutter.ts";
+import { FolderMaintenance } from "./folder-maintenance.ts";
+import { LogArchiver } from "./log-archiver.ts";
+import { makeBackup } from "./make-backup.ts";
+import { FolderOwnership } from "./ownership.ts";
+import { findExpired, removeBackup, withoutBackups, withoutRunning } from "./retention.ts";
+
+export interface BackupRequest {
+  readonly name: string;
+  readonly isFull: boolean;
+  /** Set if the backup is made only because the archive has a gap. */
+  readonly isRepair?: true | undefined;
+}
+
+/** The most attempts that the controller makes at one backup while nodes or the store fail. */
+const ATTEMPTS_MAX = 5;
+const ATTEMPT_PAUSE_MS = 2_000;
+/**
+ * The backoff after a failure, before the controller starts the next automatic backup. Each attempt
+ * may write all data, so the delay doubles, up to `maxMs` or the backup interval.
+ */
+const FAILURE_BACKOFF = { firstMs: 60_000, maxMs: 3_600_000 };
+/** A gap is reported to operators for this long, or until one of them requests a backup. */
+const GAP_REPORT_MS = 24 * 3_600_000;
+
+/**
+ * The backup controller: schedules, makes and removes the backups of the cluster, and archives its
+ * log.
+ *
+ * `BackupNode` creates it on the leader of partition 0, calls `tick` regularly, and closes it when
+ * the node stops leading. The catalog in the store names the backup in progress, so the next
+ * controller restarts a backup that this one leaves unfinished.
+ */
+export class BackupController {
+  readonly ownership: FolderOwnership;
+  readonly #host: BackupHost;
+  readonly #announce: () => Promise<void>;
+  readonly #editor: CatalogEditor;
+  readonly #cutter: Cutter;
+  readonly #maintenance: FolderMaintenance;
+  readonly #closing = new AbortController();
+  readonly #startMs: number;
+  #archiver: LogArchiver | undefined;
+  #isLoaded = false;
+  #running: RunningBackup | undefined;
+  #runningId: number | undefined;
+  #endedId = 0;
+  #failure: BackupFailure | undefined;
+  #pausedUntilMs = 0;
+  /** The number of backups that were abandoned since the last successful one. */
+  #givenUp = 0;
+  /** The last chain for whose gap this controller has started a backup. */
+  #notedChain: number | undefined;
+  /** Ids of the nodes that have no backup destination, and so rejected the last sync. */
+  unconfiguredNodeIds: readonly number[] = [];
+
+  /**
+   * @param announce writes the cluster's heartbeat to the store, which makes a restored copy wait
+   */
+  constructor(host: BackupHost, announce: () => Promise<void>) {
+    this.#host = host;
+    this.#announce = announce;
+    this.ownership = new FolderOwnership(host);
+    this.#editor = this.ownership.own.editor;
+    this.#cutter = new Cutter(host);
+    const { signal } = this.#closing;
+    this.#maintenance = new FolderMaintenance(host, this.ownership, { signal, announce });
+    this.#startMs = host.clock.nowMs();
+  }
+
+  /**
+   * The update that each sync sends to all nodes. Undefined until the catalog has loaded or failed
+   * to load.
+   */
+  get syncUpdate() {
+    if (!this.#isLoaded && this.#failure === undefined) return undefined;
+    const { releasedIndexes: released, archivedIndexes: archived } = this.#archiver ?? {};
+    const [runningId, endedId] = [this.#runningId, this.#endedId];
+    return { status: this.status, released, archived, runningId, endedId };
+  }
+
+  get status(): BackupStatus {
+    const { backups, failure, gap } = this.#editor.catalog;
+    const { root, origin, clock } = this.#host;
+    const { isOwner, inherited } = this.ownership;
+    const dueMs = this.#dueMs();
+    const isRecent = clock.nowMs() < Date.parse(gap?.time ?? "") + GAP_REPORT_MS;
+    return {
+      location: this.#host.store.location,
+      intervalMs: dueMs === undefined ? undefined : this.#host.settings.intervalMs,
+      dueAt: dueMs === undefined ? undefined : isoTime(dueMs),
+      count: backups.length,
+      last: backups.at(-1)?.summary,
+      running: this.#running,
+      failure: isOwner === false ? undefined : (this.#failure ?? failure),
+      archive: this.#archiver?.status,
+      gap: isRecent && isOwner !== false ? gap : undefined,
+      isTaken: isOwner === false || undefined,
+      keysFailure: this.#maintenance.keysFailure,
+      inherited:
+        inherited.length === 0
+          ? undefined
+          : {
+              destination: root.location,
+              heir: origin.clusterFingerprint,
+              count: inherited.reduce((sum, { editor }) => sum + editor.catalog.backups.length, 0),
+            },
+    };
+  }
+
+  /** @param applied the highest applied index of each partition that the nodes have reported */
+  tick(applied: readonly number[]): void {
+    const { archiveIntervalMs: intervalMs } = this.#host.settings;
+    const { signal } = this.#closing;
+    // A destroyed key or a revoked token must not wait for the next backup.
+    void this.#maintenance.maintain();
+    if (this.ownership.isOwner === false) {
+      this.#archiver = undefined;
+      return;
+    }
+    if (intervalMs !== undefined && isAutomatic(this.#host)) {
+      this.#archiver ??= new LogArchiver(this.#host, {
+        intervalMs,
+        signal,
+        cutter: this.#cutter,
+        prepare: () => this.ownership.require(),
+        saveKeys: () => this.ownership.own.newest.save(),
+      });
+      void this.#archiver.tick(applied);
+    }
+    if (this.#host.clock.monotonicMs() < this.#pausedUntilMs) return;
+    this.load().then(
+      () => this.#beginIfDue(),
+      (error: unknown) => this.#fail(backupNameAt(this.#host.clock.nowMs()), error),
+    );
+  }
+
+  /** Called when a document changes whose newest version the backup folders keep. */
+  onDocument(): void {
+    void this.#maintenance.maintain();
+  }
+
+  /**
+   * Loads the catalog on first use, and restarts a backup that the previous controller left
+   * unfinished.
+   */
+  async load(): Promise<void> {
+    await this.#maintenance.load();
+    if (this.#isLoaded) return;
+    [this.#isLoaded, this.#failure] = [true, undefined];
+    const { running } = this.#editor.catalog;
+    if (running !== undefined && this.ownership.isOwner)
+      this.#begin(running).catch(() => undefined);
+  }
+
+  /** Starts a backup. Resolves when the catalog lists it as running. */
+  async create(request: BackupRequest): Promise<void> {
+    requireCuts(this.#host.cluster.format);
+    await this.load();
+    if (this.ownership.isOwner === false) await this.ownership.require();
+    // The request may be a retry.
+    if (this.#running?.name === request.name) return;
+    this.#requireNoneRunning();
+    if (this.#editor.catalog.backups.some(({ summary }) => summary.name === request.name)) {
+      throw new ServerError("BACKUP_CONFLICT", `There is a backup named "${request.name}" already`);
+    }
+    await this.#begin(request, { gap: undefined });
+  }
+
+  /**
+   * Takes ownership of this cluster's folder, or adopts the folder of the cluster with this
+   * fingerprint.
+   */
+  async takeOver(fingerprint: string | undefined): Promise<void> {
+    await this.load();
+    const { ownership } = this;
+    if (fingerprint !== undefined && fingerprint !== ownership.own.fingerprint) {
+      await ownership.adopt(fingerprint);
+    } else if (ownership.isOwner === false) {
+      await ownership.takeOver();
+      await this.#editor.load();
+      await ownership.own.newest.save(true);
+      // Make a backup, because the newest one is still from the other copy. With archiving, a
+      // backup starts automatically.
+      const isArchived = this.#host.settings.archiveIntervalMs && isAutomatic(this.#host);
+      if (!isArchived)
+        await this.create({ name: backupNameAt(this.#host.clock.nowMs()), isFull: false });
+    }
+    this.#pausedUntilMs = 0;
+    await this.#announce();
+  }
+
+  async delete(name: string): Promise<void> {
+    await this.load();
+    this.#requireNoneRunning();
+    if (this.ownership.isOwner !== undefined) await this.ownership.require();
+    const named = ({ backups }: BackupCatalog) =>
+      backups.filter(({ summary }) => summary.name === name);
+    const folder = this.ownership.folders.findLast(
+      ({ editor }) => named(editor.catalog).length > 0,
+    );
+    if (folder === undefined) {
+      throw new ServerError("BACKUP_NOT_FOUND", `There is no backup named "${name}"`);
+    }
+    await folder.editor.edit((catalog) => withoutBackups(catalog, named(catalog)));
+    this.#maintenance.clean();
+  }
+
+  close(): void {
+    this.#closing.abort();
+  }
+
+  #requireNoneRunning(): void {
+    if (this.#running === undefined) return;
+    throw new ServerError("BACKUP_CONFLICT", `Backup "${this.#running.name}" is under way`);
+  }
+
+  /**
+   * Returns the time at which the next backup is due, or undefined if backups are made only on
+   * request.
+   */
+  #dueMs(): number | undefined {
+    const { intervalMs } = this.#host.settings;
+    const isOff = !isAutomatic(this.#host) || this.ownership.isOwner === false;
+    if (intervalMs === undefined || isOff) return undefined;
+    const last = this.#editor.catalog.backups.findLast(({ isRepair }) => !isRepair);
+    const lastMs = last && Date.parse(last.summary.time);
+    // A backup from the future was made by a node with a wrong clock.
+    const isValid = lastMs !== undefined && lastMs < this.#host.clock.nowMs() + intervalMs;
+    return isValid ? lastMs + intervalMs : this.#startMs;
+  }
+
+  #beginIfDue(): void {
+    const nowMs = this.#host.clock.nowMs();
+    const { backups } = this.#editor.catalog;
+    if (this.#running !== undefined || this.#closing.signal.aborted) return;
+    if (this.ownership.isOwner === false) return;
+    const archiver = this.#archiver;
+    const chain = archiver?.next?.chain;
+    // Wait until the archiver knows in which chain it continues.
+    if (archiver !== undefined && chain === undefined && !archiver.status.failure) return;
+    const hasBase = chain === undefined || backups.some(({ log }) => log?.chain === chain);
+    const isDue = nowMs >= (this.#dueMs() ?? Number.POSITIVE_INFINITY);
+    if (hasBase && !isDue) return;
+    const name = backupNameAt(nowMs);
+    if (backups.some(({ summary }) => summary.name === name)) return;
+    const gap = this.#gapBefore(chain);
+    if (gap !== undefined) this.#notedChain = chain;
+    const isRepair = (gap !== undefined && !isDue) || undefined;
+    this.#begin({ name, isFull: false, isRepair }, gap && { gap }).catch(() => undefined);
+  }
+
+  /** Returns the gap before a chain, if earlier chains have backups and this chain has none yet. */
+  #gapBefore(chain: number | undefined): BackupCatalog["gap"] {
+    const chains = this.#editor.catalog.backups.flatMap(({ log }) => log?.chain ?? []);
+    if (chain === undefined || chains.length === 0 || chains.includes(chain)) return undefined;
+    const reason = this.#archiver?.gapReason ?? "its last records or its last segment were lost";
+    return { time: isoTime(this.#host.clock.nowMs()), reason };
+  }
+
+  /**
+   * Resolves when the catalog lists the backup as running. The backup continues in the background.
+   */
+  async #begin(request: BackupRequest, notes: Pick<BackupCatalog, "gap"> = {}): Promise<void> {
+    const { clock, partitions } = this.#host;
+    const partitionCount = partitions.allPartitionIds.length;
+    const startedAt = isoTime(clock.nowMs());
+    this.#running = { name: request.name, startedAt, partitionCount, partitionsDone: 0, bytes: 0 };
+    try {
+      void this.#run(request, await this.#claim(request, notes));
+    } catch (error) {
+      this.#running = undefined;
+      this.#fail(request.name, error);
+      throw error;
+    }
+  }
+
+  async #run(request: BackupRequest, claimed: BackupCatalog): Promise<void> {
+    const { signal } = this.#closing;
+    await this.#announce();
+    for (let attempt = 1; !signal.aborted; attempt++) {
+      try {
+        await this.#attempt(request, attempt === 1 ? claimed : await this.#claim(request));
+        break;
+      } catch (error) {
+        // The last write may have succeeded, with only its response lost.
+        await this.#editor.load().catch(() => undefined);
+        const last = this.#editor.catalog.backups.at(-1);
+        if (last?.summary.name === request.name) {
+          this.#succeed(last);
+          break;
+        }
+        if (attempt < ATTEMPTS_MAX) await sleep(this.#host.scheduler, ATTEMPT_PAUSE_MS, signal);
+        else {
+          await this.#giveUp(request, error);
+          break;
+        }
+      }
+    }
+    this.#running = undefined;
+    this.#maintenance.clean();
+  }
+
+  /**
+   * Registers the backup as running under a new id. An earlier running backup can then no longer be
+   * added.
+   */
+  async #claim({ name, isFull, isRepair }: BackupRequest, notes = {}): Promise<BackupCatalog> {
+    await this.ownership.require();
+    return this.#editor.edit((catalog) => {
+      this.#closing.signal.throwIfAborted();
+      if (catalog.backups.some(({ summary }) => summary.name === name)) {
+        throw new ServerError("BACKUP_CONFLICT", `There is a backup named "${name}" already`);
+      }
+      const id = Math.max(Math.floor(this.#host.clock.nowMs()), catalog.lastId + 1);
+      const running = { id, name, isFull, isRepair };
+      return { ...withoutRunning(catalog), ...notes, lastId: id, running };
+    });
+  }
+
+  async #attempt(request: BackupRequest, { lastId: id, backups }: BackupCatalog): Promise<void> {
+    const { name, isFull, isRepair } = request;
+    const { clock, settings } = this.#host;
+    const parentId = isFull ? undefined : backups.at(-1)?.id;
+    const ended = new AbortController();
+    const started = { ...(this.#running as RunningBackup), partitionsDone: 0, bytes: 0 };
+    [this.#running, this.#runningId] = [started, id];
+    try {
+      const entry = await makeBackup(this.#host, {
+        id,
+        name,
+        parentId,
+        log: this.#archiver?.next,
+        cutter: this.#cutter,
+        isRepair,
+        saveKeys: async () => {
+          await this.ownership.require();
+          return this.ownership.own.newest.save(true);
+        },
+        signal: AbortSignal.any([ended.signal, this.#closing.signal]),
+        onPartition: (bytes) => {
+          started.partitionsDone++;
+          started.bytes += bytes;
+        },
+      }).catch(async (error: unknown) => {
+        ended.abort();
+        await this.#discard(id);
+        throw error;
+      });
+      this.#givenUp = 0;
+      // The archive may have started a new chain since this backup was requested.
+      const isNoted = isRepair || entry.log?.chain === this.#notedChain;
+      const gap = isNoted ? undefined : this.#gapBefore(entry.log?.chain);
+      await this.#editor.edit((catalog) => {
+        if (catalog.backups.some((backup) => backup.id === id)) return catalog;
+        const hasParent = parentId === undefined || catalog.backups.at(-1)?.id === parentId;
+        if (catalog.running?.id !== id || !hasParent) throw new Error("Another node took over");
+        const backups = [...catalog.backups, entry];
+        const added = { ...catalog, backups, running: undefined, failure: undefined };
+        return withoutBackups(
+          { ...added, gap: gap ?? catalog.gap },
+          findExpired(backups, settings, clock.nowMs()),
+        );
+      });
+      this.#succeed(entry);
+    } finally {
+      ended.abort();
+      [this.#runningId, this.#endedId] = [undefined, id];
+    }
+  }
+
+  #succeed({ summary }: CatalogEntry): void {
+    [this.#failure, this.#pausedUntilMs] = [undefined, 0];
+    this.#host.logger.info("Made a backup", { ...summary });
+    this.#maintenance.expireInherited();
+  }
+
+  async #giveUp({ name }: BackupRequest, error: unknown): Promise<void> {
+    const { intervalMs = FAILURE_BACKOFF.maxMs } = this.#host.settings;
+    const pauseMs = backoffMs(FAILURE_BACKOFF, this.#givenUp++);
+    const failure = this.#fail(name, error, Math.min(pauseMs, intervalMs));
+    const note = (catalog: BackupCatalog): BackupCatalog => {
+      this.#closing.signal.throwIfAborted();
+      return catalog.running?.name === name ? { ...withoutRunning(catalog), failure } : catalog;
+    };
+    // Ignore errors, since the store itself may be the cause of the failure.
+    if (this.ownership.isOwner) await this.#editor.edit(note).catch(() => undefined);
+  }
+
+  #fail(name: string, error: unknown, pauseMs = 0): BackupFailure {
+    const { clock, logger } = this.#host;
+    const hint = this.unconfiguredNodeIds.map(
+      (nodeId) => `. Node ${nodeId} has no backup.destination`,
+    );
+    const reason = (error as Error).message + hint.join("");
+    if (!this.#closing.signal.aborted) logger.warn("A backup has failed", { name, reason });
+    this.#pausedUntilMs = clock.monotonicMs() + Math.max(pauseMs, FAILURE_BACKOFF.firstMs);
+    this.#failure = { name, time: isoTime(clock.nowMs()), reason };
+    return this.#failure;
+  }
+
+  /** Removes what an attempt has written, without a write to the catalog: the store may be full. */
+  async #discard(id: number): Promise<void> {
+    if (this.#closing.signal.aborted) return;
+    // Objects that remain or arrive late are removed later, like those of any abandoned backup.
+    await removeBackup(this.#host.store, this.#editor.catalog, id).catch(() => undefined);
+  }
+}
+
+/**
+ * Returns the default name of a backup, such as `2026-03-01T130500Z`. It sorts by time, and needs
+ * no quotes in a shell.
+ */
+export function backupNameAt(timeMs: number): string {
+  return isoTime(timeMs).replace(/:|\.\d+/g, "");
+}

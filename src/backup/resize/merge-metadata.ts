@@ -1,0 +1,55 @@
+/** Merges the counters and rules of the old partitions into those of a new partition. */
+
+import { areSameRules } from "#core/records/row-codec";
+import { type PartitionRule, QUEUE_MARK } from "#core/state-machine/index";
+import {
+  INITIAL_METADATA,
+  type PartitionMetadata,
+} from "#runtime/partition-store/metadata/partition-metadata";
+
+/**
+ * A dummy rule that pauses no queue and is in no rule list of the cluster. It makes the first
+ * leader propose the cluster's rules.
+ */
+const OUTDATED: PartitionRule = { kind: "pause", path: QUEUE_MARK };
+
+/** The return type requires every field, so that a new field needs an explicit decision here. */
+export function mergePartitionMetadata(
+  sources: readonly PartitionMetadata[],
+  { appliedIndex, sequence }: Pick<PartitionMetadata, "appliedIndex" | "sequence">,
+): PartitionMetadata & Record<keyof PartitionMetadata, unknown> {
+  const called = sources.flatMap(({ schedulesCalledUpToMs }) => schedulesCalledUpToMs ?? []);
+  const purged = sources.flatMap(({ purgedUpToMs }) => purgedUpToMs ?? []);
+  return {
+    formatVersion: INITIAL_METADATA.formatVersion,
+    minReaderVersion: INITIAL_METADATA.minReaderVersion,
+    appliedIndex,
+    sequence,
+    outboxSequence: 0,
+    outboxTruncatedTo: 0,
+    // A cut is a position in the old log. The new cluster makes its own backups.
+    cut: undefined,
+    rules: mergeRules(sources.map(({ rules }) => rules)),
+    schedulesCalledUpToMs: called.length === 0 ? undefined : Math.max(...called),
+    purgedUpToMs: purged.length === 0 ? undefined : Math.max(...purged),
+  };
+}
+
+/**
+ * The rule lists differ if a change had not reached all partitions at the cut. Their union then
+ * applies until the leader proposes the current list, which starts the waiters that it unblocks.
+ */
+function mergeRules(ruleLists: readonly (readonly PartitionRule[])[]): readonly PartitionRule[] {
+  const [first = []] = ruleLists;
+  if (ruleLists.every((ruleList) => areSameRules(ruleList, first))) return first;
+  const all = new Map([...ruleLists.flat(), OUTDATED].map((rule) => [nameOf(rule), rule]));
+  const isLast = ({ kind }: PartitionRule) => Number(kind === "lineage");
+  return [...all.values()].sort((left, right) => isLast(left) - isLast(right));
+}
+
+function nameOf(rule: PartitionRule): string {
+  if (rule.kind === "lineage" || rule.kind === "waits") return rule.kind;
+  if (rule.kind === "event") return `event ${rule.name}`;
+  if (rule.kind === "objects") return `objects ${rule.service}`;
+  return rule.kind === "limit" ? `limit ${rule.pattern}` : `pause ${rule.path}`;
+}

@@ -1,0 +1,148 @@
+/** Finds the invocations that a command should change. */
+import { urlPath } from "#base/url-path";
+import { parseFilter } from "#core/filter-words/index";
+import type { CommandRun } from "../../command.ts";
+import { notFound, type OperatorError, usageError } from "../../operator/operator-error.ts";
+import type { AdminClient } from "../admin-client.ts";
+import {
+  andScope,
+  inScope,
+  type ScopeChoice,
+  type ScopeOptions,
+  scopeChoiceOf,
+  scopeWords,
+} from "../scope-option.ts";
+import type { InvocationAction } from "./invocation-actions.ts";
+import { conditionOfQuery, filtersOfQuery, joinFilterWords } from "./invocation-filter.ts";
+import { listPage } from "./list-page.ts";
+import { printTarget } from "./print-about.ts";
+
+/** The invocations that a command's arguments select. */
+export type InvocationSelection =
+  /** An ID, a service or part of a target, in the syntax of Restate's CLI. */
+  | { readonly kind: "query"; readonly query: string; readonly scope: ScopeChoice }
+  /** Filter words, as in `stet invocations list`. */
+  | { readonly kind: "words"; readonly show: string };
+
+export interface SelectedInvocation {
+  readonly id: string;
+  readonly target: string;
+  readonly scope?: string | undefined;
+}
+
+const ID = /^inv_\w+$/;
+const PAGE_MAX = 500;
+
+/**
+ * Decides whether the arguments are filter words or a query in the syntax of Restate's CLI.
+ * @throws OperatorError
+ */
+export async function parseSelection(run: CommandRun<ScopeOptions>): Promise<InvocationSelection> {
+  const { parameters: words, client } = run;
+  const scope = scopeChoiceOf(run);
+  const byWords = (show: string): InvocationSelection => ({
+    kind: "words",
+    show: within(show, scope),
+  });
+  const [first = ""] = words;
+  if (words.length > 1 && words.every((word) => ID.test(word))) {
+    return byWords(`id:${words.join(",")}`);
+  }
+  const parsed = parseFilter(joinFilterWords(words));
+  const [term] = parsed.ok ? parsed.terms : [];
+  const hasWords = words.length > 1 || /^-?[a-z]+:/i.test(first);
+  // A service may have the name of a state, such as `failed`.
+  const isState = term?.field === "state" && !hasWords && (await isNoService(first, client));
+  if (!hasWords && !isState) return { kind: "query", query: first, scope };
+  if (!parsed.ok) throw usageError(parsed.problem);
+  // Refuse empty arguments: an unset variable in a script would select all invocations.
+  if (term === undefined) {
+    throw usageError("The arguments are empty: for all that have not ended, say unfinished");
+  }
+  return byWords(joinFilterWords(words));
+}
+
+function within(show: string, scope: ScopeChoice): string {
+  return [show, ...scopeWords(scope)].join(" ");
+}
+
+/** Returns filter words for each possible meaning of a query. */
+export function filtersOfSelection({
+  query,
+  scope,
+}: InvocationSelection & { readonly kind: "query" }): string[] {
+  return filtersOfQuery(query).map((words) => within(words, scope));
+}
+
+async function isNoService(name: string, client: AdminClient): Promise<boolean> {
+  return (await client.find(urlPath`/services/${name}`)) === undefined;
+}
+
+/** Returns up to `limit` selected invocations that the verb applies to. */
+export async function findSelected(
+  run: Pick<CommandRun, "client" | "environment" | "note">,
+  {
+    choice,
+    verb,
+    limit,
+  }: {
+    readonly choice: InvocationSelection;
+    readonly verb: InvocationAction;
+    readonly limit: number;
+  },
+): Promise<readonly SelectedInvocation[]> {
+  if (choice.kind === "words") return findByWords(run, `${choice.show} ${verb.words}`, limit);
+  return run.client.rows<SelectedInvocation>(
+    `SELECT id, target, scope FROM sys_invocation_status ` +
+      `WHERE ${conditionOfQuery(choice.query)}${andScope(choice.scope)} ` +
+      `AND ${verb.statuses} LIMIT ${limit}`,
+  );
+}
+
+async function findByWords(
+  run: Pick<CommandRun, "client" | "environment" | "note">,
+  show: string,
+  limit: number,
+): Promise<readonly SelectedInvocation[]> {
+  const found: SelectedInvocation[] = [];
+  let after: string | undefined;
+  do {
+    const rest = Math.min(PAGE_MAX, limit - found.length);
+    const query = { show, sort: "oldest", after, limit: rest };
+    const page = await listPage(run, query);
+    for (const row of page.invocations) {
+      found.push({ id: row.id, target: printTarget(row), scope: row.scope ?? undefined });
+    }
+    after = page.next_page ?? undefined;
+  } while (after !== undefined && found.length < limit);
+  return found;
+}
+
+/**
+ * Returns the filter words for a bulk operation on all selected invocations.
+ * @param countAll counts the invocations that match filter words
+ * @throws OperatorError if several meanings of the query have matches
+ */
+export async function bulkFilterFor(
+  choice: InvocationSelection,
+  verb: InvocationAction,
+  countAll: (show: string) => Promise<number>,
+): Promise<string> {
+  if (choice.kind === "words") return `${choice.show} ${verb.words}`;
+  const meanings = filtersOfSelection(choice).map((words) => `${words} ${verb.words}`);
+  const [only = ""] = meanings;
+  if (meanings.length === 1) return only;
+  const counts = await Promise.all(meanings.map(countAll));
+  const found = meanings.filter((_, i) => (counts[i] ?? 0) > 0);
+  if (found.length < 2) return found[0] ?? only;
+  throw usageError(`"${choice.query}" may be any of: ${found.join("; ")}. Give one of these`);
+}
+
+/** Builds the error for a selection that matches no invocation. */
+export function nothingFound(
+  run: CommandRun<ScopeOptions>,
+  { otherwise }: InvocationAction,
+): OperatorError {
+  const text = inScope(`No invocation fits "${run.parameters.join(" ")}"`, run.options.scope);
+  return notFound(text, otherwise, "INVOCATION_NOT_FOUND");
+}

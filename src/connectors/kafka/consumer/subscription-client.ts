@@ -1,0 +1,77 @@
+/** A subscription's Kafka connections, and helpers that read offsets and records through them. */
+import type { ProgressQueries, Subscription } from "#connectors/subscriptions/source";
+import type { KafkaRecord } from "../client/batch-reader.ts";
+import type { Brokers, TopicMetadata } from "../client/brokers.ts";
+import { type FetchedPartition, fetchRecords } from "../client/fetch-records.ts";
+import { listOffsets } from "../client/offsets.ts";
+import { choiceOf, type KafkaProperties, numberOf } from "../properties.ts";
+import { BatchUnpacker } from "./batch-unpacker.ts";
+import type { ConsumerGroup } from "./group.ts";
+
+/** The Kafka clients of a subscription. Only these are available while it is being created. */
+export interface KafkaConnections {
+  /** The cluster's properties, overridden by the subscription's options. */
+  readonly properties: KafkaProperties;
+  readonly brokers: Brokers;
+  readonly group: ConsumerGroup;
+}
+
+export interface SubscriptionClient extends KafkaConnections {
+  readonly subscription: Subscription;
+  readonly progress: ProgressQueries;
+}
+
+export function partitionsOf({ leaders }: TopicMetadata): number[] {
+  return [...leaders.keys()];
+}
+
+function readsUncommitted({ properties }: KafkaConnections): boolean {
+  return choiceOf(properties, "isolation.level") === "read_uncommitted";
+}
+
+/**
+ * Returns the offset of the first record at or after `at` for the given partitions, by default all.
+ */
+export function offsetsAt(
+  link: KafkaConnections,
+  topic: TopicMetadata,
+  at: number,
+  partitions: readonly number[] = partitionsOf(topic),
+): Promise<Map<number, number>> {
+  const query = { partitions, at, readsUncommitted: readsUncommitted(link) };
+  return listOffsets(link.brokers, topic, query);
+}
+
+/** @param positions the offsets to fetch from, in partitions that have the same leader */
+export function fetchAt(
+  link: KafkaConnections,
+  topic: TopicMetadata,
+  positions: readonly { readonly partition: number; readonly offset: number }[],
+  waitMs: number,
+): Promise<FetchedPartition[]> {
+  return fetchRecords(link.brokers, topic, {
+    ...{ positions, waitMs, readsUncommitted: readsUncommitted(link) },
+    partitionBytes: numberOf(link.properties, "max.partition.fetch.bytes"),
+    batchBytesMax: numberOf(link.properties, "stet.max.batch.bytes"),
+  });
+}
+
+/** Yields the records of a partition from an offset up to its current end. */
+export async function* scanPartition(
+  link: KafkaConnections,
+  topic: TopicMetadata,
+  start: { readonly partition: number; readonly offset: number },
+): AsyncGenerator<KafkaRecord> {
+  const unpacking = new BatchUnpacker(link.brokers.world.scheduler);
+  for (let { offset } = start, end = Number.POSITIVE_INFINITY; offset < end; ) {
+    const [fetched] = await fetchAt(link, topic, [{ ...start, offset }], 0);
+    if (fetched === undefined || fetched.error !== undefined) {
+      throw new Error(`The broker answers ${fetched?.error ?? "with no records"}`);
+    }
+    end = fetched.batches.isDone ? offset : Math.min(end, fetched.endOffset);
+    for await (const { records, nextOffset } of unpacking.slices(fetched.batches)) {
+      yield* records;
+      offset = nextOffset;
+    }
+  }
+}

@@ -1,0 +1,203 @@
+import { useSignal } from "@preact/signals";
+import type { ProblemCause } from "#core/api-types/lists";
+import type { RecentChange } from "#core/api-types/overview";
+import { listInvocations } from "../../api/invocations.ts";
+import { markKnown } from "../../api/summary.ts";
+import { takeFocus } from "../../frame/focus.ts";
+import { useResource } from "../../frame/resource.ts";
+import { linkTo, setQuery } from "../../frame/router.ts";
+import { toggle } from "../../frame/toggle.ts";
+import { counted, escapeInvisible, formatAge, formatCount, oneLine } from "../../model/format.ts";
+import { changeBefore, describeTrend, type HealthIssue, isCause } from "../../model/issues.ts";
+import { nameOfRun } from "../../model/payload-pairs.ts";
+import { ActionButton } from "../../parts/action-button.tsx";
+import { ActionError } from "../../parts/action-error.tsx";
+import { Ago, now, Time } from "../../parts/time.tsx";
+import { ExampleRun } from "./example-run.tsx";
+import { IssueTitle, linkOf, stateOf } from "./issue-list.tsx";
+import { Remedies } from "./remedies.tsx";
+
+interface IssuePanelProps {
+  readonly issue: HealthIssue;
+  readonly changes: readonly RecentChange[];
+  readonly onMark: () => void;
+}
+
+const AFFECTED_SHOWN = 3;
+const AFFECTED_EVERY_MS = 30_000;
+const NOTE_LENGTH_MAX = 500;
+const DOES = {
+  failing: ["keeps failing", "keep failing"],
+  paused: ["is paused", "are paused"],
+  failed: ["failed in the last 24 hours", "failed in the last 24 hours"],
+  queued: ["is queued for this key", "are queued for this key"],
+  stalled: ["is stalled", "are stalled"],
+  waiting: ["has lost its deployment", "have lost their deployment"],
+};
+
+function doingOf({ stalled, state, count }: ProblemCause) {
+  return DOES[stalled ? "stalled" : state][Number(count > 1)];
+}
+
+/**
+ * Shows the selected problem: when it began, the change before it, the affected runs, and the
+ * possible actions.
+ */
+export function IssuePanel({ issue, changes, onMark }: IssuePanelProps) {
+  const cause = isCause(issue) ? issue : undefined;
+  const [error, next, example] = isCause(issue)
+    ? [issue.message, issue.next_try_at, issue.held_by ?? issue.ids[0] ?? null]
+    : [issue.reason, issue.next_at, issue.invocation];
+  const { since, known } = issue;
+  const change = changeBefore(issue, changes);
+  return (
+    <aside aria-label="Selected cause" data-state={stateOf(issue)}>
+      <h2 class="caption">Cause</h2>
+      <div class="sheet detail">
+        <h3 class="title users">
+          <IssueTitle of={issue} />
+        </h3>
+        <p class="soft users">
+          {isCause(issue)
+            ? `${counted(issue.count, "run")} ${doingOf(issue)}`
+            : `${counted(issue.failures_in_row, "call")} failed in a row`}
+          {typeof cause?.step === "string" && (
+            <>
+              {" at step "}
+              <b>{oneLine(cause.step, 60)}</b>
+            </>
+          )}
+          .
+        </p>
+        {error !== null && <p class="excerpt users">{escapeInvisible(error)}</p>}
+        <dl class="pairs">
+          {known !== undefined && (
+            <>
+              <dt>Known</dt>
+              <dd class="users">
+                {escapeInvisible(known.note)}{" "}
+                <span class="soft">
+                  {known.by !== null && `${oneLine(known.by)}, `}
+                  <Ago at={known.at} />
+                </span>
+              </dd>
+            </>
+          )}
+          <dt>Since</dt>
+          <dd>
+            <Time at={since} />,{" "}
+            <span class="soft">
+              <Ago at={since} />
+            </span>
+          </dd>
+          <dt>Just before</dt>
+          {change === undefined ? (
+            <dd class="soft">no change on record in the hour before</dd>
+          ) : (
+            <dd class="users">
+              <b>{formatAge(Date.parse(since) - Date.parse(change.at))} earlier:</b>{" "}
+              {oneLine(change.text)}
+            </dd>
+          )}
+          {cause !== undefined && !cause.stalled && (
+            <>
+              <dt>Affects</dt>
+              <Affected cause={cause} />
+              <dt>Trend</dt>
+              <dd>{describeTrend(cause)}</dd>
+            </>
+          )}
+          {next !== null && (
+            <>
+              <dt>Next try</dt>
+              <dd>{Date.parse(next) > now.value ? <Ago at={next} /> : "now"}</dd>
+            </>
+          )}
+        </dl>
+        {example !== null && (
+          <ExampleRun issue={issue} id={example} isHolder={cause?.state === "queued"} />
+        )}
+        <div class="buttons">
+          {cause !== undefined && <Remedies cause={cause} />}
+          <a class="button" href={linkOf(issue)}>
+            {cause === undefined ? "Open schedule" : "Show the runs"}
+          </a>
+          <Note issue={issue} onMark={onMark} />
+        </div>
+      </div>
+    </aside>
+  );
+}
+
+function Affected({ cause: { show: words, count } }: { readonly cause: ProblemCause }) {
+  const load = (signal: AbortSignal) =>
+    listInvocations({ show: words, limit: AFFECTED_SHOWN, about: true }, signal);
+  const list = useResource(words, load, () => AFFECTED_EVERY_MS).state.value.value;
+  const rows = list?.invocations ?? [];
+  return (
+    <dd class="users">
+      {rows.map((row) => (
+        <a key={row.id} class="tag" href={linkTo(["invocations", row.id])}>
+          {oneLine(nameOfRun(row), 32)}
+        </a>
+      ))}
+      {list !== undefined && count > rows.length && (
+        <span class="soft">and&nbsp;{formatCount(count - rows.length)}&nbsp;more</span>
+      )}
+    </dd>
+  );
+}
+
+function Note({ issue: { fingerprint, known }, onMark }: Omit<IssuePanelProps, "changes">) {
+  const isOpen = useSignal(false);
+  const problem = useSignal<unknown>(undefined);
+  const mark = async (note: string | undefined): Promise<void> => {
+    // Marking moves the problem in the list. Put it in the URL, so that it stays selected.
+    setQuery({ cause: fingerprint });
+    await markKnown(fingerprint, note);
+    isOpen.value = false;
+    onMark();
+  };
+  if (known !== undefined)
+    return <ActionButton name="Remove the mark" run={() => mark(undefined)} />;
+  if (!isOpen.value) {
+    const open = (): void => {
+      // Keep this problem selected, since another may move to the top while the user writes the
+      // note.
+      setQuery({ cause: fingerprint });
+      toggle(isOpen);
+    };
+    return (
+      <button type="button" onClick={open}>
+        Mark as known…
+      </button>
+    );
+  }
+  return (
+    <form
+      class="buttons note"
+      onSubmit={(event) => {
+        event.preventDefault();
+        mark(String(new FormData(event.currentTarget).get("note"))).catch((error: unknown) => {
+          problem.value = error;
+        });
+      }}
+    >
+      <input
+        name="note"
+        aria-label="Note"
+        placeholder="A note for everyone, kept for 30 days"
+        required
+        maxLength={NOTE_LENGTH_MAX}
+        ref={takeFocus}
+      />
+      <button type="submit" class="main">
+        Mark as known
+      </button>
+      <button type="button" onClick={() => toggle(isOpen)}>
+        Cancel
+      </button>
+      <ActionError why={problem.value} />
+    </form>
+  );
+}

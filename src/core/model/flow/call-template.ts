@@ -1,0 +1,141 @@
+/**
+ * Templates that are filled with values of a call, such as `openai/{$.tenant}` or
+ * `{header.x-user}`.
+ */
+
+import { sha256 } from "../encoding/sha256.ts";
+import { findScopeNameProblem } from "../ids/scope-name.ts";
+import type { Header } from "../journal/journal-entry.ts";
+import { type AboutPath, parseValuePath } from "../json/about-fields.ts";
+import { type ContractPath, canonicalValue } from "../json/contract-path.ts";
+import { findJsonValue, NOT_JSON, parseScalar } from "../json/json-scan.ts";
+
+/** A reference to a value of a call. `text` is the reference as written between the braces. */
+export type TemplateField = { readonly text: string } & (
+  | { readonly kind: "key" | "scope" }
+  | { readonly kind: "header"; readonly name: string }
+  | {
+      readonly kind: "path";
+      readonly path: AboutPath["path"];
+      readonly contract?: ContractPath | undefined;
+    }
+);
+
+export type Template = readonly (string | TemplateField)[];
+
+/** The parsed value, or a message that says what is wrong with the text. */
+export type Parsed<T> =
+  | { readonly ok: true; readonly value: T }
+  | { readonly ok: false; readonly problem: string };
+
+/** The parts of a call that templates can read, before encryption. */
+export interface TemplateInput {
+  readonly key: string | undefined;
+  readonly scope: string | undefined;
+  readonly headers: readonly Header[];
+  readonly payload: Uint8Array;
+}
+
+/** The reason why a field has no value. The message never quotes the call's contents. */
+export interface UnreadableField {
+  readonly problem: string;
+}
+
+const TEMPLATE_LENGTH_MAX = 500;
+const HASH_BYTES = 16;
+const HEADER_FIELD = /^header\.([\w!#$%&'*+.^`|~-]+)$/;
+const encoder = new TextEncoder();
+
+export function compileTemplate(text: string): Parsed<Template> {
+  if (text.length > TEMPLATE_LENGTH_MAX) {
+    return { ok: false, problem: `it is longer than ${TEMPLATE_LENGTH_MAX} characters` };
+  }
+  const parts: (string | TemplateField)[] = [];
+  // The pieces at odd indexes were between braces.
+  for (const [index, piece] of text.split(/\{([^{}]*)\}/).entries()) {
+    const part = index % 2 === 0 ? piece : parseField(piece.trim());
+    if (part === undefined) {
+      const problem = `{${piece}} is no field: write {key}, {scope}, {header.name} or {$.order.id}`;
+      return { ok: false, problem };
+    }
+    if (typeof part === "string" && /[{}]/.test(part)) {
+      return { ok: false, problem: "its braces do not match" };
+    }
+    if (part !== "") parts.push(part);
+  }
+  return { ok: true, value: parts };
+}
+
+function parseField(text: string): TemplateField | undefined {
+  if (text === "key" || text === "scope") return { kind: text, text };
+  if (text.startsWith("header.")) {
+    const name = HEADER_FIELD.exec(text)?.[1]?.toLowerCase();
+    return name === undefined ? undefined : { kind: "header", name, text };
+  }
+  const path = parseValuePath(text);
+  return path && { kind: "path", path, text };
+}
+
+/**
+ * Reads a field of a call: a string as it is, and any other value as JSON. `null` and an empty
+ * string count as missing.
+ */
+export function readField(field: TemplateField, call: TemplateInput): string | UnreadableField {
+  const value = readValue(field, call);
+  // Go, Java and protobuf write an empty string for an unset field.
+  const isUnset = value === "" && field.kind !== "key";
+  if (typeof value === "string" && !isUnset) return value;
+  return { problem: `{${field.text}} ${typeof value === "string" ? "is empty" : value.problem}` };
+}
+
+function readValue(field: TemplateField, call: TemplateInput): string | UnreadableField {
+  const unreadable = (problem: string) => ({ problem });
+  if (field.kind === "header") {
+    const value = findHeaderValue(call.headers, field.name);
+    return value ?? unreadable("is missing, or is a header that handlers do not get");
+  }
+  if (field.kind === "scope") {
+    return (
+      call.scope ?? unreadable("is missing: the call has no scope ({$.scope} reads the input)")
+    );
+  }
+  if (field.kind !== "path") return call.key ?? unreadable("is missing");
+  const text = findJsonValue(call.payload, field.contract?.steps ?? field.path);
+  if (text === undefined) return unreadable("is missing");
+  const value = text === NOT_JSON ? text : parseScalar(text);
+  if (text === NOT_JSON || value === NOT_JSON)
+    return unreadable("is in a payload that is not JSON");
+  // Parsing rounds large numbers, which could make two different ids equal.
+  const isExact = typeof value === "number" ? Number.isSafeInteger(value) : value !== undefined;
+  const written = isExact ? String(value) : text;
+  const declared = field.contract?.field;
+  if (declared === undefined || written === "") return written;
+  return canonicalValue(declared, written) ?? unreadable(describeUnset(declared.defaultValue));
+}
+
+function describeUnset(defaultValue: string): string {
+  if (defaultValue === "") return "is empty";
+  return `is not set (${defaultValue} counts only if the contract makes the field optional)`;
+}
+
+/**
+ * Finds a header, ignoring case, since handlers and brokers use any case. `name` must be in lower
+ * case.
+ */
+export function findHeaderValue(headers: readonly Header[], name: string): string | undefined {
+  for (const header of headers) {
+    if (header[0].length === name.length && header[0].toLowerCase() === name) return header[1];
+  }
+  return undefined;
+}
+
+/** Returns the text if it is a valid component of a limit's path, and its hash otherwise. */
+export function asLimitComponent(text: string): string {
+  return findScopeNameProblem(text) === undefined ? text : hashOfText(text);
+}
+
+/** Hashes a text to 32 hexadecimal digits. */
+export function hashOfText(text: string): string {
+  const digest = sha256(encoder.encode(text)).subarray(0, HASH_BYTES);
+  return Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}

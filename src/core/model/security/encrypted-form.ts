@@ -1,0 +1,141 @@
+/**
+ * The byte layout of encrypted contents. The state machine stores them unchanged: only
+ * `src/security/encryption` encrypts and decrypts.
+ *
+ * An encrypted value consists of the mark with its kind (6 bytes), the key's number (10), a nonce
+ * (12), the ciphertext, and its tag (16).
+ */
+import { GROUP_CALLS_MAX } from "../flow/group.ts";
+
+/** The prefix of every encrypted value: a byte that never occurs in UTF-8, then `SEAL`. */
+const MARK = [0xf5, 0x53, 0x45, 0x41, 0x4c] as const;
+/** Bytes of the mark and the kind. */
+export const ENCRYPTED_MARK_BYTES = 6;
+
+/** The kinds of encrypted values. The kind is the byte after the mark. */
+export const ENCRYPTED_KINDS = {
+  /** An ordinary value, encrypted as a whole. */
+  value: 0x54,
+  /** The body of an Input: headers and payload of a call. */
+  input: 0x49,
+  /** An encrypted value that gets the due time of a schedule; see `withDueTime`. */
+  due: 0x44,
+  /** The lists of a batch, each encrypted separately. They decrypt to one list. */
+  joined: 0x4a,
+  /** The result of a batch, followed by each call's part. It decrypts to the whole result. */
+  divided: 0x50,
+  /** A handler's read of a stream, in plain and encrypted parts. They decrypt to one text. */
+  spliced: 0x43,
+  /** A password or similar secret in a metadata document. It is never decrypted as user content. */
+  secret: 0x53,
+} as const;
+
+/** The size of an encrypted empty value, which is the smallest possible. */
+export const ENCRYPTED_BYTES_MIN = 44;
+
+/** The prefix of encrypted texts: a readable word, then the mark in URL-safe base64. */
+export const ENCRYPTED_TEXT = "sealed:9VNFQUxU";
+const WHOLE_TEXT = new RegExp(`^${ENCRYPTED_TEXT}[\\w-]+$`);
+
+/** Returns whether the whole text has the encrypted form. An encrypted substring does not count. */
+export function isEncryptedText(text: string): boolean {
+  return text.startsWith(ENCRYPTED_TEXT) && WHOLE_TEXT.test(text);
+}
+
+/** Describes the invocation whose attempt events are being encrypted. */
+export interface ContentOwner {
+  /** The scope whose key encrypts the contents. */
+  readonly scope: string | undefined;
+  /**
+   * The ids of outgoing events depend on their stored contents. Within one lineage, equal contents
+   * of events therefore encrypt to equal bytes.
+   */
+  readonly lineage?: string | undefined;
+  /** An event rule puts the invocation's result into an outgoing event. */
+  readonly sendsResult?: boolean | undefined;
+  /** For a batch, the lengths of the lists into which its result is divided. */
+  readonly parts?: readonly number[] | undefined;
+}
+
+/** Offset of the due time's JSON, which follows its two-byte length. */
+const NOTE_START = ENCRYPTED_MARK_BYTES + 2;
+
+const decoder = new TextDecoder();
+const encoder = new TextEncoder();
+
+/** Returns the kind of an encrypted value, or undefined if the bytes are not encrypted. */
+export function encryptedKindOf(bytes: Uint8Array): number | undefined {
+  // Most values fail this first, cheap check.
+  if (bytes[0] !== MARK[0] || bytes.length < ENCRYPTED_BYTES_MIN) return undefined;
+  return MARK.every((byte, i) => bytes[i] === byte) ? bytes[MARK.length] : undefined;
+}
+
+/** Writes the mark and the kind at the start of `bytes`. */
+export function markEncrypted(bytes: Uint8Array, kind: number): void {
+  bytes.set(MARK);
+  bytes[MARK.length] = kind;
+}
+
+/** The due time that an encrypted JSON object gets as a member when it is decrypted. */
+export interface DueTime {
+  readonly member: string;
+  readonly due: string;
+}
+
+/** Prefixes an encrypted payload with a due time, since the payload itself cannot be changed. */
+export function withDueTime(encrypted: Uint8Array, time: DueTime): Uint8Array {
+  const note = encoder.encode(JSON.stringify([time.member, time.due]));
+  const noted = new Uint8Array(NOTE_START + note.length + encrypted.length);
+  markEncrypted(noted, ENCRYPTED_KINDS.due);
+  noted[ENCRYPTED_MARK_BYTES] = note.length >> 8;
+  noted[ENCRYPTED_MARK_BYTES + 1] = note.length & 0xff;
+  noted.set(note, NOTE_START);
+  noted.set(encrypted, NOTE_START + note.length);
+  return noted;
+}
+
+/** Reverses `withDueTime`. Returns undefined if the bytes have its prefix but are malformed. */
+export function splitDueTime(
+  noted: Uint8Array,
+): (DueTime & { readonly encrypted: Uint8Array }) | undefined {
+  const [high = 0, low = 0] = noted.subarray(ENCRYPTED_MARK_BYTES);
+  const end = NOTE_START + high * 256 + low;
+  try {
+    const note = decoder.decode(noted.subarray(NOTE_START, end));
+    const [member, due] = JSON.parse(note) as [string, string];
+    return { member, due, encrypted: noted.subarray(end) };
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Packs several encrypted values into one: the mark, then each value after its four-byte length.
+ */
+export function packParts(kind: number, parts: readonly Uint8Array[]): Uint8Array {
+  const size = parts.reduce((sum, { length }) => sum + 4 + length, ENCRYPTED_MARK_BYTES);
+  const packed = new Uint8Array(size);
+  const view = new DataView(packed.buffer);
+  markEncrypted(packed, kind);
+  let at = ENCRYPTED_MARK_BYTES;
+  for (const part of parts) {
+    view.setUint32(at, part.length);
+    packed.set(part, at + 4);
+    at += 4 + part.length;
+  }
+  return packed;
+}
+
+/** Reverses `packParts`. Returns undefined if the bytes are not packed parts of this kind. */
+export function unpackParts(kind: number, packed: Uint8Array): readonly Uint8Array[] | undefined {
+  if (encryptedKindOf(packed) !== kind) return undefined;
+  const view = new DataView(packed.buffer, packed.byteOffset, packed.length);
+  const parts: Uint8Array[] = [];
+  let at = ENCRYPTED_MARK_BYTES;
+  while (at + 4 <= packed.length && parts.length <= GROUP_CALLS_MAX) {
+    const start = at + 4;
+    at = start + view.getUint32(at);
+    parts.push(packed.subarray(start, at));
+  }
+  return at === packed.length ? parts : undefined;
+}

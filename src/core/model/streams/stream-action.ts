@@ -1,0 +1,169 @@
+/** The requests that clients and handlers make to a stream, and their responses. */
+
+import type { ErrorCode } from "#core/errors/index";
+import type { InvocationResult } from "../failure.ts";
+import type { InvocationId } from "../ids/id-types.ts";
+import type { StreamAddress, StreamOffset } from "./stream.ts";
+import type { StreamMessages } from "./stream-messages.ts";
+
+/** The stream settings of the node that received a request. They go into the request's record. */
+export interface StreamBounds {
+  readonly bytesMax: number;
+  readonly producersMax: number;
+  /** The time for which a stream without an explicit expiry is kept after its last append. */
+  readonly retentionMs: number;
+}
+
+/** The expiry of a stream. At most one of the two fields is set. */
+export interface StreamExpiry {
+  /** Time without a read or an append after which the stream expires. */
+  readonly ttlMs: number | undefined;
+  readonly expiresAtMs: number | undefined;
+}
+
+/** The headers `Producer-Id`, `Producer-Epoch` and `Producer-Seq`. */
+export interface StreamProducer {
+  readonly id: string;
+  readonly epoch: number;
+  readonly sequence: number;
+}
+
+/** A change that a client requests over HTTP. */
+export type StreamWrite =
+  | (StreamExpiry & {
+      /** Succeeds without a change if the stream exists with the same settings. */
+      readonly kind: "create";
+      readonly contentType: string;
+      readonly messages: StreamMessages | undefined;
+      readonly closes: boolean;
+    })
+  | {
+      readonly kind: "append";
+      /** Compared with the stream's content type only if there are messages. */
+      readonly contentType: string;
+      readonly messages: StreamMessages | undefined;
+      readonly closes: boolean;
+      /** The header `Stream-Seq`. */
+      readonly order: string | undefined;
+      readonly producer: StreamProducer | undefined;
+      /** The id of the draft that the messages belong to. A draft cannot close its stream. */
+      readonly draft: string | undefined;
+    }
+  | { readonly kind: "delete" }
+  /** Creates an empty JSON stream unless there is a stream of any kind. */
+  | { readonly kind: "ensure" }
+  /** Discards the writer's draft, and begins another. */
+  | { readonly kind: "begin"; readonly writer: string }
+  /** Records a read, which extends a TTL. */
+  | { readonly kind: "touch" }
+  /** Replaces a write of a batch that the leader has refused. */
+  | { readonly kind: "refuse"; readonly code: ErrorCode; readonly message: string };
+
+/**
+ * A handler's call of the built-in streams object. Most calls create a JSON stream if none exists.
+ */
+export type StreamCall =
+  | { readonly kind: "append"; readonly messages: StreamMessages }
+  /** Changes the stream's settings. Undefined fields keep their value. */
+  | (StreamExpiry & {
+      readonly kind: "configure";
+      readonly keptBytes: number | undefined;
+      readonly closesWithCaller: boolean;
+    })
+  | { readonly kind: "ensure" }
+  | {
+      readonly kind: "open";
+      readonly writer: string;
+      /** Extra JSON members for the writer's reset messages, without the surrounding braces. */
+      readonly reset: Uint8Array;
+      /** Whether a draft stays if the writer ends without a commit. */
+      readonly keeps: boolean;
+    }
+  /** Reads from an offset, or from the start if there is none. */
+  | { readonly kind: "read"; readonly from: StreamOffset | undefined }
+  | { readonly kind: "close" }
+  | { readonly kind: "delete" }
+  | {
+      readonly kind: "commit";
+      readonly draft: string;
+      /** The number of messages that the step has sent, if the handler knows it. */
+      readonly count: number | undefined;
+    }
+  /** Ends the caller's writer without a commit. */
+  | { readonly kind: "abandon" };
+
+/** A handler's call for one stream. */
+export interface StreamRequest {
+  readonly kind: "stream";
+  readonly address: StreamAddress;
+  readonly bounds: StreamBounds;
+  readonly action: StreamCall;
+  /**
+   * The result to return on success, if it contains a signed token, which only the node can make.
+   */
+  readonly answer: Uint8Array | undefined;
+}
+
+/** A handler's call of `stet.streams` or `stet.links`. */
+export type BuiltInRequest =
+  | StreamRequest
+  /** The node has computed the result itself. */
+  | { readonly kind: "answered"; readonly result: InvocationResult };
+
+export interface StreamRefusal {
+  readonly kind: "refused";
+  readonly code: ErrorCode;
+  readonly message: string;
+  /** The end of the stream, for the code `STREAM_CLOSED`. */
+  readonly end?: StreamOffset | undefined;
+  /** The current epoch for `STREAM_PRODUCER_FENCED`, or the next sequence number for `…_GAP`. */
+  readonly expected?: number | undefined;
+}
+
+export interface StreamSuccess {
+  readonly kind: "done";
+  /** False if the stream existed, or the producer has sent this append before. */
+  readonly isNew: boolean;
+  readonly end: StreamOffset;
+  readonly isClosed: boolean;
+  /** The highest sequence number of the requesting producer. */
+  readonly sequence?: number | undefined;
+  /** The id of the new draft, in response to `begin`. */
+  readonly draft?: string | undefined;
+}
+
+export type StreamOutcome = StreamSuccess | StreamRefusal;
+
+/** Writes that one node has collected for one partition. It sends one batch at a time. */
+export interface StreamBatch {
+  /**
+   * Identifies one run of the sending node. Together with `number`, it detects a repeated batch.
+   */
+  readonly sender: string;
+  readonly number: number;
+  readonly bounds: StreamBounds;
+  readonly writes: readonly AddressedWrite[];
+}
+
+export interface AddressedWrite {
+  /** The stream's id, derived from the address in advance so that replicas need not compute it. */
+  readonly id: InvocationId;
+  readonly address: StreamAddress;
+  readonly write: StreamWrite;
+}
+
+/** Returns the size of the user data in a write or a call. */
+export function streamBytesOf(action: StreamWrite | StreamCall): number {
+  if (action.kind === "open") return action.reset.length;
+  return "messages" in action ? (action.messages?.data.length ?? 0) : 0;
+}
+
+/** A stream that must be notified when an invocation ends. */
+export interface AttachedStream {
+  readonly id: InvocationId;
+  /**
+   * If true, the stream closes when the invocation ends. Otherwise the invocation is one of its
+   * writers.
+   */
+  readonly isOwner: boolean;
+}

@@ -1,0 +1,111 @@
+/** Names and offsets of streams. `state-machine/streams/` keeps the streams themselves. */
+
+import { isSegment, joinSegments } from "#base/url-path";
+import { utf8Length } from "#base/utf8";
+import { sha256 } from "../encoding/sha256.ts";
+import { LIMITS_SERVICE } from "../flow/flow.ts";
+import type { InvocationId } from "../ids/id-types.ts";
+import { mintInvocationId } from "../ids/invocation-id-derivation.ts";
+import { findScopeNameProblem } from "../ids/scope-name.ts";
+
+/** The built-in object whose key is the name of a stream. */
+export const STREAMS_SERVICE = "stet.streams";
+/** The built-in service that makes signed links. */
+export const LINKS_SERVICE = "stet.links";
+/** The built-in service that lists objects. */
+export const OBJECTS_SERVICE = "stet.objects";
+
+const INVOCATIONLESS = [STREAMS_SERVICE, LINKS_SERVICE, LIMITS_SERVICE, OBJECTS_SERVICE];
+
+/**
+ * Returns whether calls of a service start no invocation. The callee id that the handler receives
+ * for such a call refers to nothing.
+ */
+export function isInvocationless(service: string | undefined): boolean {
+  return service !== undefined && INVOCATIONLESS.includes(service);
+}
+
+const NAME_BYTES_MAX = 512;
+
+export interface StreamAddress {
+  readonly scope: string | undefined;
+  readonly name: string;
+}
+
+/** A position between two appends. */
+export interface StreamOffset {
+  /** The number of appends before this offset. */
+  readonly position: number;
+  /** Distinguishes the offset from the same position in another history of the stream. */
+  readonly hash: number;
+}
+
+export const FIRST_OFFSET: StreamOffset = { position: 0, hash: 0 };
+
+/** Parses `name` or `@scope/name`. Returns an error message if the text is invalid. */
+export function parseStreamAddress(text: string): StreamAddress | string {
+  const [, scope, name = text] = /^@([^/]*)\/?(.*)$/s.exec(text) ?? [];
+  const address = { scope, name };
+  return findAddressProblem(address) ?? address;
+}
+
+/** Returns an error message if the address is invalid. The message does not quote the address. */
+export function findAddressProblem({ scope, name }: StreamAddress): string | undefined {
+  const ofScope = scope === undefined ? undefined : findScopeNameProblem(scope);
+  if (ofScope !== undefined) return `the scope of the stream is wrong: ${ofScope}`;
+  if (name === "") return "the name of the stream is missing";
+  if (utf8Length(name) > NAME_BYTES_MAX) {
+    return `the name of a stream can have at most ${NAME_BYTES_MAX} bytes`;
+  }
+  // Without a scope in front of it, such a name would be parsed as a scope.
+  if (scope === undefined && name.startsWith("@")) {
+    return 'without a scope, the name of a stream cannot begin with "@"';
+  }
+  if (/[\p{Cc}\p{Cs}]/u.test(name)) return "the name of a stream cannot have control characters";
+  // Browsers and proxies would rewrite such a path.
+  if (!name.split("/").every(isSegment)) {
+    return 'no part of the name of a stream can be empty, "." or ".."';
+  }
+  return undefined;
+}
+
+export function formatStreamAddress({ scope, name }: StreamAddress): string {
+  return scope === undefined ? name : `@${scope}/${name}`;
+}
+
+/** Returns the URL path at which the ingress serves a stream. */
+export function streamPathOf({ scope, name }: StreamAddress): string {
+  const encoded = joinSegments(name.split("/"));
+  return `/${STREAMS_SERVICE}/${formatStreamAddress({ scope, name: encoded })}`;
+}
+
+const encoder = new TextEncoder();
+
+/**
+ * Derives the id of a stream. It has the partition key of the stream's scope, or else that of an
+ * object whose key is the stream's name.
+ */
+export function streamIdOf(address: StreamAddress): InvocationId {
+  const target = {
+    serviceType: "virtual-object",
+    handlerType: "exclusive",
+    service: STREAMS_SERVICE,
+    handler: "",
+    key: address.name,
+    scope: address.scope,
+  } as const;
+  const digest = sha256(encoder.encode(`stream,${formatStreamAddress(address)}`));
+  return mintInvocationId(target, 0, digest);
+}
+
+/** Formats an offset so that the offsets of one stream sort correctly as strings. */
+export function formatOffset({ position, hash }: StreamOffset): string {
+  return `${`${position}`.padStart(16, "0")}_${`${hash}`.padStart(16, "0")}`;
+}
+
+export function parseOffset(text: string): StreamOffset | undefined {
+  if (!/^\d{16}_\d{16}$/.test(text)) return undefined;
+  const [position, hash] = [Number(text.slice(0, 16)), Number(text.slice(17))];
+  const isExact = Number.isSafeInteger(position) && Number.isSafeInteger(hash);
+  return isExact ? { position, hash } : undefined;
+}

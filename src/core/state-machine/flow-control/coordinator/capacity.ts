@@ -1,0 +1,157 @@
+/** Checks whether a ticket fits its levels, and takes and frees their slots and units. */
+import type { Turn } from "../../turn.ts";
+import { type LimitLevel, ruledLevels } from "../levels.ts";
+import { blockName, type CoordinatorTicket, type LevelBlock, ticketName } from "../limit-tables.ts";
+import { hasLevel, type Ticket, type TicketMessageOf } from "../tickets.ts";
+import { hasWaitRule } from "../wait-rule.ts";
+import { afterProbe, afterRejection } from "./back-off.ts";
+import {
+  backOffOf,
+  EMPTY_METER,
+  findShortage,
+  isIdle,
+  type Meter,
+  type MeterReading,
+  withGrant,
+  withoutGrant,
+  withoutPace,
+  withSettlement,
+  withStart,
+} from "./meter.ts";
+import { placeholderTag } from "./queue-names.ts";
+
+type Report = TicketMessageOf<"report-ticket">;
+
+/** The end of a block is rounded up to a multiple of this, so that one record ends many blocks. */
+const WAKE_MS = 10;
+
+export function readingOf(
+  { state, nowMs }: Pick<Turn, "state" | "nowMs">,
+  { path, limits }: LimitLevel,
+): MeterReading {
+  return { meter: state.limits.meters.get(path) ?? EMPTY_METER, limits, nowMs };
+}
+
+/**
+ * Returns a block for the deepest level that lacks capacity for a ticket, or undefined if it fits.
+ */
+export function findBlock(
+  turn: Pick<Turn, "state" | "nowMs">,
+  { slotLevels, charge, mayOverspend }: Ticket,
+  levels: readonly LimitLevel[],
+): LevelBlock | undefined {
+  for (const level of levels.toReversed()) {
+    const { path, depth, rule } = level;
+    const isCharged = level.isMetered && charge.length > 0;
+    const shortage = isCharged && findShortage(readingOf(turn, level), charge, mayOverspend);
+    if (shortage) {
+      const untilMs = shortage.untilMs && Math.ceil(shortage.untilMs / WAKE_MS) * WAKE_MS;
+      return { ...shortage, path, untilMs };
+    }
+    const isFull = rule !== undefined && turn.state.flow.slotsInUse(path) >= rule.concurrency;
+    if (isFull && hasLevel(slotLevels, depth)) {
+      return { path, cause: "concurrency", unit: undefined, untilMs: undefined };
+    }
+  }
+  return undefined;
+}
+
+/** Takes the slots and units that a ticket needs, and returns its row as granted. */
+export function takeCapacity(
+  turn: Turn,
+  ticket: Ticket,
+  levels: readonly LimitLevel[],
+): CoordinatorTicket {
+  const { limits } = turn.state;
+  let pendingLevels = 0;
+  let probeLevels = 0;
+  for (const level of levels) {
+    const { path, depth } = level;
+    countSlot(turn, ticket, level, 1);
+    if (!level.isMetered || ticket.charge.length === 0) continue;
+    const meter = withGrant(readingOf(turn, level), ticket.charge);
+    limits.meters.set(path, meter);
+    pendingLevels |= 1 << depth;
+    if (meter.backOff !== undefined) probeLevels |= 1 << depth;
+  }
+  return { ticket, place: undefined, sinceMs: turn.nowMs, pendingLevels, probeLevels };
+}
+
+/** Changes a level's count of slots in use. Placeholders have a separate count for each tag. */
+function countSlot(
+  { state: { flow } }: Turn,
+  ticket: Ticket,
+  level: LimitLevel,
+  count: 1 | -1,
+): void {
+  const { path, depth } = level;
+  if (!hasLevel(ticket.slotLevels, depth)) return;
+  const tag = ticket.isPlaceholder && placeholderTag(depth, ticket, ticket.minCost);
+  const name = tag ? blockName(path, tag) : path;
+  flow.setSlotsInUse(name, flow.slotsInUse(name) + count);
+}
+
+/**
+ * Applies a ticket's report to the meters, and frees its slots if the ticket ends.
+ *
+ * @param granted undefined if the ticket has ended before, or was never granted
+ */
+export function freeCapacity(
+  turn: Turn,
+  report: Report,
+  granted: CoordinatorTicket | undefined,
+): void {
+  const { limits } = turn.state;
+  for (const level of ruledLevels(turn.state.rules(), report.path)) {
+    const { path, depth } = level;
+    if (report.ends && granted !== undefined) countSlot(turn, granted.ticket, level, -1);
+    if (!level.isMetered && !hasLevel(granted?.pendingLevels ?? 0, depth)) continue;
+    const before = readingOf(turn, level);
+    let { meter } = before;
+    if (hasLevel(granted?.pendingLevels ?? 0, depth)) {
+      meter = afterStart(turn, before, report, granted as CoordinatorTicket);
+    }
+    for (const settlement of report.settlements) {
+      meter = withSettlement({ ...before, meter }, settlement);
+    }
+    if (granted !== undefined) meter = afterOutcome({ ...before, meter }, report, granted, depth);
+    if (meter !== before.meter)
+      limits.meters.set(path, isIdle(meter, turn.nowMs) ? undefined : meter);
+  }
+  if (granted === undefined) return;
+  const probeLevels = report.outcome === undefined ? granted.probeLevels : 0;
+  const row = report.ends ? undefined : { ...granted, pendingLevels: 0, probeLevels };
+  limits.tickets.set(ticketName(report), row);
+}
+
+function afterStart(
+  turn: Turn,
+  reading: MeterReading,
+  report: Report,
+  granted: CoordinatorTicket,
+): Meter {
+  const { charge } = granted.ticket;
+  if (report.hasStarted) return withStart(reading, charge);
+  const meter = withoutGrant(reading, charge, granted.sinceMs);
+  // An attempt that failed to reach its deployment has an outcome, and still counts for pacing.
+  const isUnused = report.outcome === undefined && hasWaitRule(turn.state);
+  return isUnused ? withoutPace({ ...reading, meter }, charge, granted.sinceMs) : meter;
+}
+
+function afterOutcome(
+  reading: MeterReading,
+  report: Report,
+  granted: CoordinatorTicket,
+  depth: number,
+): Meter {
+  const { meter, limits, nowMs } = reading;
+  const { outcome, ends } = report;
+  const backOff = backOffOf(reading);
+  const grantedMs = granted.sinceMs;
+  if (outcome?.kind === "rejected" && limits.backOffOn.includes(outcome.word)) {
+    return { ...meter, backOff: afterRejection(backOff, { ...outcome, grantedMs }, nowMs) };
+  }
+  const isProbeOver = hasLevel(granted.probeLevels, depth) && (ends || outcome !== undefined);
+  if (backOff === undefined || !isProbeOver) return meter;
+  return { ...meter, backOff: afterProbe(backOff, { grantedMs, kind: outcome?.kind ?? "failed" }) };
+}

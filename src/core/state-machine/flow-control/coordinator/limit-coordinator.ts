@@ -1,0 +1,312 @@
+/**
+ * The coordinator of a limit: the partition that queues, grants and refuses its tickets.
+ *
+ * A ticket is granted on arrival if it fits and no other ticket of the limit waits. Otherwise it
+ * joins the fair queueing tree. The coordinator serves that tree until blocks skip every waiting
+ * ticket, and continues when a report or a deadline ends a block.
+ */
+
+import type { InvocationId } from "#core/model/index";
+import type { CommandOf } from "../../command.ts";
+import { send, sendLater } from "../../messages.ts";
+import type { Turn } from "../../turn.ts";
+import { type LimitLevel, ruledLevels } from "../levels.ts";
+import {
+  blockName,
+  type CoordinatorTicket,
+  isTagBlock,
+  type LevelBlock,
+  type QueuedTicket,
+  type QueuePosition,
+  shortageOf,
+  ticketName,
+} from "../limit-tables.ts";
+import { levelsOf, rootOf, type Ticket, type TicketMessageOf } from "../tickets.ts";
+import { hasWaitRule } from "../wait-rule.ts";
+import { freeCapacity, takeCapacity } from "./capacity.ts";
+import { dequeue, dueMsOf, enqueue, headOf, strictestWait } from "./fair-queueing.ts";
+import { isIdle } from "./meter.ts";
+import { findDeferredFirst, findObstacle, stillBlocks } from "./obstacles.ts";
+import { pathOfNode, placeholderTag, readTag, withTag } from "./queue-names.ts";
+import { expectGrants } from "./read-ahead.ts";
+import { capRefusal, findRefusal, sendRefusal, type TicketRefusal } from "./refusals.ts";
+
+/** The most tickets or blocks that one pass processes. A later record processes the rest. */
+const MOVES_MAX = 256;
+/**
+ * After this many messages within the partition, a record defers further grants to the next record.
+ */
+const CHAIN_MAX = 4 * MOVES_MAX;
+
+export function applyAskTicket(turn: Turn, request: TicketMessageOf<"ask-ticket">): void {
+  const { ticket, isForced } = request;
+  const { tickets, order } = turn.state.limits;
+  const name = ticketName(ticket);
+  const known = request.isRepeated ? tickets.get(name) : undefined;
+  if (known !== undefined) {
+    if (known.place === undefined) sendGrant(turn, ticket, known.sinceMs);
+    else if (request.wantsReceipt) sendReceipt(turn, ticket);
+    return;
+  }
+  const levels = ruledLevels(turn.state.rules(), ticket.path);
+  // A source record that is not confirmed yet may be refused like a new call, but queues as
+  // `patient`.
+  const isUnconfirmed =
+    ticket.kind === "patient" && request.wantsReceipt && ticket.isYielded !== true;
+  const kind = isUnconfirmed ? "new" : ticket.kind;
+  const refusal = findRefusal(turn, isUnconfirmed ? { ...ticket, kind } : ticket, levels);
+  if (refusal !== undefined) {
+    sendRefusal(turn, ticket, refusal);
+    return;
+  }
+  const root = rootOf(ticket.path);
+  if (isForced || (order.waitingAt(root) === 0 && !findObstacle(turn, ticket, levels))) {
+    tickets.set(name, takeCapacity(turn, ticket, levels));
+    sendGrant(turn, ticket, turn.nowMs);
+    return;
+  }
+  const position = enqueue(turn, ticket, turn.nowMs);
+  tickets.set(name, {
+    ticket,
+    place: position,
+    sinceMs: turn.nowMs,
+    pendingLevels: 0,
+    probeLevels: 0,
+  });
+  grantWaiting(turn, root);
+  const currentPosition = () => tickets.get(name)?.place;
+  // A repeated request may have crossed its refusal in transit, so it must not evict another
+  // ticket.
+  const isCounted = kind === "new" && !request.isRepeated && ticket.isYielded !== true;
+  for (const level of isCounted ? levels.toReversed() : []) {
+    const newest = currentPosition();
+    if (newest !== undefined) enforceCap(turn, level, { ticket, ...newest });
+  }
+  const waiting = request.wantsReceipt && (kind === "new" || ticket.isYielded) && currentPosition();
+  if (!waiting) return;
+  const isFirst = turn.state.limits.nodes.get(waiting.lane)?.lane?.first === waiting.number;
+  sendReceipt(turn, ticket, ticket.isYielded === true && !isFirst ? { isBehind: true } : {});
+}
+
+function sendReceipt(
+  turn: Turn,
+  { invocationId, number }: Ticket,
+  delay: Pick<TicketMessageOf<"queue-ticket">, "isBehind" | "lacks"> = {},
+): void {
+  send(turn, { kind: "queue-ticket", targetId: invocationId, number, ...delay });
+}
+
+type PositionedTicket = QueuePosition & { readonly ticket: Ticket };
+
+/** Refuses one ticket if too many wait at a level. */
+function enforceCap(turn: Turn, level: LimitLevel, newest: PositionedTicket): void {
+  const { order } = turn.state.limits;
+  const { maxWaiting, dropsOldest } = level.limits;
+  if (maxWaiting === undefined || order.waitingAt(level.path) <= maxWaiting) return;
+  const queue = dropsOldest === true ? order.oldestQueue(level.path) : undefined;
+  const refused = queue === undefined ? newest : headOf(turn.state, queue);
+  const isNewest = refused.lane === newest.lane && refused.number === newest.number;
+  refuseWaiting(turn, refused, capRefusal(isNewest ? "max-waiting" : "dropped", level));
+  unblockPath(turn, refused.ticket.path);
+}
+
+export function applyReportTicket(turn: Turn, report: TicketMessageOf<"report-ticket">): void {
+  const { tickets } = turn.state.limits;
+  const name = ticketName(report);
+  const row = tickets.get(name);
+  if (row?.place !== undefined && report.ends) {
+    dequeue(turn, row.place, "removed");
+    tickets.set(name, undefined);
+  }
+  freeCapacity(turn, report, row?.place === undefined ? row : undefined);
+  unblockPath(turn, report.path);
+}
+
+/** Ends the blocks on a path's levels after a change there, and grants the tickets that now fit. */
+export function unblockPath(turn: Turn, path: string): void {
+  const { blocks, order } = turn.state.limits;
+  // Every waiting ticket is behind a block, so without blocks no ticket waits in this partition.
+  if (blocks.rows.size === 0) return;
+  for (const level of levelsOf(path)) {
+    for (const name of ["slots", "units", "budget"].map((lack) => blockName(level, lack))) {
+      if (blocks.get(name) !== undefined) blocks.set(name, undefined);
+    }
+    for (const name of order.tagBlocksAt(level)) {
+      const holds = order.hasTaggedQueue(name) && stillBlocks(turn, blocks.get(name) as LevelBlock);
+      if (!holds) blocks.set(name, undefined);
+    }
+  }
+  grantWaiting(turn, rootOf(path));
+}
+
+/** Grants tickets in fair order until blocks skip all that remain. Returns how many it examined. */
+function grantWaiting(turn: Turn, root: string): number {
+  const { state } = turn;
+  const { order, tickets, claims } = state.limits;
+  const local: InvocationId[] = [];
+  let moves = 0;
+  for (let queue = order.nextQueue(root); queue !== undefined; queue = order.nextQueue(root)) {
+    if (moves++ === MOVES_MAX) {
+      setBlock(turn, { path: root, cause: "work", unit: undefined, untilMs: turn.nowMs });
+      break;
+    }
+    const head = nextHead(turn, queue);
+    const { ticket } = head;
+    const levels = ruledLevels(state.rules(), ticket.path);
+    const refusal = findRefusal(turn, ticket, levels);
+    if (refusal === undefined && holdBackIfBlocked(turn, head, levels)) continue;
+    if (state.isLocal(ticket.invocationId)) local.push(ticket.invocationId);
+    if (refusal !== undefined) {
+      refuseWaiting(turn, head, refusal);
+      continue;
+    }
+    dequeue(turn, head, "served");
+    endTagBlock(turn, head.lane);
+    tickets.set(ticketName(ticket), takeCapacity(turn, ticket, levels));
+    sendGrant(turn, ticket, turn.nowMs);
+  }
+  state.invocations.expect(local);
+  claims.expect(local);
+  return moves;
+}
+
+type Head = QueuePosition & QueuedTicket;
+
+function nextHead(turn: Turn, queue: string): Head {
+  const head = headOf(turn.state, queue);
+  const levels = ruledLevels(turn.state.rules(), head.ticket.path);
+  const deferred = findDeferredFirst(turn, head.ticket, levels);
+  return deferred === undefined ? head : headOf(turn.state, deferred);
+}
+
+/**
+ * Holds back the first ticket of a queue if it cannot be granted, by setting a block or moving it
+ * to a tagged queue. Returns false if the ticket may be granted.
+ */
+function holdBackIfBlocked(turn: Turn, head: Head, levels: readonly LimitLevel[]): boolean {
+  const block = findObstacle(turn, head.ticket, levels);
+  if (block !== undefined && !isTagBlock(block)) {
+    setBlock(turn, block);
+    return true;
+  }
+  const tag = block?.tag ?? findEarlierTag(turn, head, levels);
+  if (tag === undefined) return false;
+  if (tag !== readTag(head.lane)?.tag) moveAside(turn, head, tag);
+  if (block !== undefined) setBlock(turn, block);
+  return true;
+}
+
+/**
+ * Returns the tag of a queue in which placeholders hold back earlier calls for the same next limit.
+ * The ticket must not overtake those calls.
+ */
+function findEarlierTag(turn: Turn, { ticket, lane: queue }: Head, levels: readonly LimitLevel[]) {
+  if (ticket.nextLimit === undefined || readTag(queue) !== undefined) return undefined;
+  return levels
+    .map(({ depth }) => placeholderTag(depth, ticket))
+    .find((tag) => turn.state.limits.nodes.get(withTag(queue, tag)) !== undefined);
+}
+
+/** Moves a ticket to the tagged queue. The ticket keeps its arrival time. */
+function moveAside(turn: Turn, head: Head, tag: string): void {
+  const { ticket, sinceMs } = head;
+  // Enqueue before dequeuing, so that the ticket's key keeps its position in the fair order.
+  const position = enqueue(turn, ticket, sinceMs, tag);
+  dequeue(turn, head, "removed");
+  endTagBlock(turn, head.lane);
+  const row: CoordinatorTicket = {
+    ticket,
+    place: position,
+    sinceMs,
+    pendingLevels: 0,
+    probeLevels: 0,
+  };
+  turn.state.limits.tickets.set(ticketName(ticket), row);
+  const { unit, count = 0 } = readTag(position.lane) ?? {};
+  if (unit !== undefined) sendReceipt(turn, ticket, { lacks: [unit, count] });
+}
+
+/**
+ * Ends the block of a tagged queue. The ticket that caused it has left, and the next one may fit.
+ */
+function endTagBlock({ state: { limits } }: Turn, queue: string): void {
+  const tag = readTag(queue);
+  const name = tag && blockName(tag.path, tag.tag);
+  if (name !== undefined && limits.blocks.get(name) !== undefined)
+    limits.blocks.set(name, undefined);
+}
+
+function setBlock(turn: Turn, block: LevelBlock): void {
+  turn.state.limits.blocks.set(blockName(block.path, shortageOf(block)), block);
+}
+
+function refuseWaiting(turn: Turn, positioned: PositionedTicket, refusal: TicketRefusal): void {
+  dequeue(turn, positioned, "removed");
+  turn.state.limits.tickets.set(ticketName(positioned.ticket), undefined);
+  sendRefusal(turn, positioned.ticket, refusal);
+}
+
+export function sendGrant(
+  turn: Turn,
+  { invocationId, number, path }: Ticket,
+  grantedMs: number,
+): void {
+  // A call may return its grant immediately, which grants the next call, and so on through a
+  // backlog.
+  const deliver = turn.loopback.length < CHAIN_MAX || !hasWaitRule(turn.state) ? send : sendLater;
+  deliver(turn, { kind: "grant-ticket", targetId: invocationId, number, path, grantedMs });
+}
+
+/** Ends the blocks and waits that are due, and removes idle meters. */
+export function applyWakeLimits(turn: Turn, { idle }: CommandOf<"wake-limits">): void {
+  const { order, blocks, meters } = turn.state.limits;
+  // End all due blocks before granting any ticket, so that their keys are served in fair order.
+  const roots = new Set<string>();
+  const expired = new Set<string>();
+  for (let moves = 0; moves < MOVES_MAX; moves++) {
+    const due = order.firstDue;
+    if (due === undefined || due.dueMs > turn.nowMs) break;
+    roots.add(rootOf(due.name));
+    if (blocks.get(due.name) === undefined) expired.add(expireHead(turn, due.name));
+    else blocks.set(due.name, undefined);
+  }
+  expectGrants(turn.state, roots);
+  for (const path of expired) unblockPath(turn, path);
+  let moves = 0;
+  for (const path of roots) {
+    if (moves < MOVES_MAX) moves += grantWaiting(turn, path);
+    else setBlock(turn, { path, cause: "work", unit: undefined, untilMs: turn.nowMs });
+  }
+  meters.expect(idle);
+  for (const path of idle) {
+    const meter = meters.get(path);
+    if (meter !== undefined && isIdle(meter, turn.nowMs)) meters.set(path, undefined);
+  }
+}
+
+/** Refuses the first ticket of a queue because it has waited too long, and returns its path. */
+function expireHead(turn: Turn, queue: string): string {
+  const path = pathOfNode(queue);
+  const levels = ruledLevels(turn.state.rules(), path);
+  const head = headOf(turn.state, queue);
+  const refusal = capRefusal("max-wait", strictestWait(levels) as LimitLevel);
+  const block = hasWaitRule(turn.state) ? findObstacle(turn, head.ticket, levels) : undefined;
+  const resetMs = block?.tag === "budget" ? block.untilMs : undefined;
+  const retryAfterMs = resetMs === undefined ? refusal.retryAfterMs : resetMs - turn.nowMs;
+  refuseWaiting(turn, head, { ...refusal, retryAfterMs });
+  return path;
+}
+
+/**
+ * Applies new rules to all waiting tickets: makes every block due, so that the next `wake-limits`
+ * record checks it again, and recomputes the deadlines of the queues.
+ */
+export function reviewQueues(turn: Turn): void {
+  const { blocks, nodes } = turn.state.limits;
+  for (const [name, block] of blocks.rows) blocks.set(name, { ...block, untilMs: turn.nowMs });
+  for (const [name, node] of nodes.rows) {
+    if (node.lane === undefined) continue;
+    const dueMs = dueMsOf(turn, name, node.lane.sinceMs);
+    if (dueMs !== node.lane.dueMs) nodes.set(name, { ...node, lane: { ...node.lane, dueMs } });
+  }
+}

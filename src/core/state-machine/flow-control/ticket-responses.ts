@@ -1,0 +1,207 @@
+/**
+ * Handles the responses of a limit's coordinator to an invocation's tickets: grant, queue or
+ * refuse.
+ */
+import { assert } from "#base/assert";
+import {
+  type Failure,
+  failureOf,
+  type InvocationId,
+  type InvocationStatus,
+  isWorkflowRun,
+  RETRY_AFTER,
+} from "#core/model/index";
+import { completeRefused, completeUnstarted, keepsEveryResult } from "../completion.ts";
+import { reply, send } from "../messages.ts";
+import type { Turn } from "../turn.ts";
+import { hasRun, startGranted } from "./admission.ts";
+import { changeClaims, claimsOf, replyToWaitingSends } from "./claims.ts";
+import { allowAttempt, requestNextTicket } from "./collect.ts";
+import { applyAskTicket, applyReportTicket } from "./coordinator/limit-coordinator.ts";
+import { endLease, lengthenLease, placeholdersOf } from "./leases.ts";
+import { answerRequest, noteQueued, takePermit, withLeasedPermits } from "./permits.ts";
+import { returnUnused } from "./returns.ts";
+import { chargeOf, type TicketCollector } from "./ticket-plan.ts";
+import {
+  type Claims,
+  coordinatorOf,
+  type HeldTicket,
+  type Permit,
+  type Reservation,
+  rootOf,
+  type TicketMessage,
+  type TicketMessageOf,
+  type WaitingSend,
+} from "./tickets.ts";
+import { hasWaitRule } from "./wait-rule.ts";
+
+/** A ticket, with the invocation that holds it. */
+interface Found {
+  readonly id: InvocationId;
+  readonly status: InvocationStatus;
+  readonly claims: Claims;
+  readonly held: HeldTicket;
+}
+
+/** The most sends of one invocation that can wait for a decision. One request has few repeats. */
+const SENDERS_MAX = 64;
+
+export function applyTicketMessage(turn: Turn, message: TicketMessage): void {
+  if (message.kind === "ask-ticket") applyAskTicket(turn, message);
+  else if (message.kind === "report-ticket") applyReportTicket(turn, message);
+  else applyAnswer(turn, message);
+}
+
+function applyAnswer(
+  turn: Turn,
+  message: TicketMessageOf<"grant-ticket" | "queue-ticket" | "refuse-ticket">,
+): void {
+  const { targetId: id, number } = message;
+  const status = turn.state.invocations.get(id);
+  const claims = status?.metadata.hasClaims ? turn.state.limits.claims.get(id) : undefined;
+  const held = claims?.tickets.find(({ ticket }) => ticket.number === number);
+  if (status === undefined || claims === undefined || held === undefined) {
+    if (message.kind === "grant-ticket") answerRepeat(turn, message, "unknown");
+    return;
+  }
+  if (held.state === "started" && message.kind === "grant-ticket")
+    answerRepeat(turn, message, "started");
+  if (held.state !== "asked") return;
+  const found = { id, status, claims, held };
+  if (message.kind === "grant-ticket") takeGrant(turn, found, message.grantedMs);
+  else if (message.kind === "refuse-ticket") takeRefusal(turn, found, failureOfRefusal(message));
+  else takeReceipt(turn, found, message);
+}
+
+export function collectorOf(id: InvocationId, status: InvocationStatus): TicketCollector {
+  return { id, metadata: status.metadata, isFirst: status.kind === "inboxed" && !hasRun(status) };
+}
+
+/**
+ * Handles the receipt for a ticket that the coordinator has queued. The call ends its lease if a
+ * budget defers it, or if it queues behind another call at its scope: of the calls that return to a
+ * full scope, only the first keeps its slot of the shared limit.
+ */
+function takeReceipt(turn: Turn, found: Found, receipt: TicketMessageOf<"queue-ticket">): void {
+  const { id, status, claims, held } = found;
+  const collector = collectorOf(id, status);
+  replyToWaitingSends(turn, collector);
+  if (held.permit !== undefined) noteQueued(turn, id, held);
+  // The coordinator may get the rule `waits` before this partition does.
+  if (held.ticket.number !== claims.awaited || !hasWaitRule(turn.state)) return;
+  if (receipt.lacks !== undefined) {
+    const tickets = claims.tickets.map((each) =>
+      each === held ? { ...held, isDeferred: true } : each,
+    );
+    changeClaims(turn, id, { tickets });
+    endLease(turn, collector, receipt.lacks);
+  } else if (receipt.isBehind && rootOf(held.ticket.path) === status.metadata.target.scope) {
+    endLease(turn, collector, "yielded");
+  }
+}
+
+/**
+ * Responds to a repeated grant by reporting the ticket's start or end again. Usually the
+ * coordinator has that report already, but after a restore from snapshots it may not.
+ */
+function answerRepeat(
+  turn: Turn,
+  { targetId, number, path }: TicketMessageOf<"grant-ticket">,
+  state: "unknown" | "started",
+): void {
+  const about = { targetId: coordinatorOf(path), invocationId: targetId, number, path };
+  const report = { hasStarted: state === "started", ends: state === "unknown" };
+  send(turn, { kind: "report-ticket", ...about, ...report, outcome: undefined, settlements: [] });
+}
+
+function takeGrant(turn: Turn, found: Found, grantedMs: number): void {
+  const { id, status, claims, held } = found;
+  const granted = { ...held, state: "granted", grantedIndex: turn.logIndex } as const;
+  changeClaims(turn, id, {
+    tickets: claims.tickets.map((each) => (each === held ? granted : each)),
+    reservations: [...claims.reservations, ...reservationsOf(found, grantedMs)],
+  });
+  if (held.ticket.number !== claims.awaited) {
+    takePermit(turn, id, status, granted);
+    return;
+  }
+  const replaced = placeholdersOf(claims).filter(({ ticket }) => ticket.path === held.ticket.path);
+  returnUnused(turn, id, replaced);
+  if (held.isDeferred === true) lengthenLease(turn, id, held);
+  continueWaiting(turn, id, status);
+}
+
+/** Requests the next ticket of a waiting invocation, or lets its attempt begin if it has all. */
+export function continueWaiting(turn: Turn, id: InvocationId, status: InvocationStatus): void {
+  if (!requestNextTicket(turn, collectorOf(id, status))) return;
+  if (status.kind === "inboxed") {
+    startGranted(turn, id, status);
+    return;
+  }
+  assert(status.kind === "invoked", "only a start or a retry waits for tickets");
+  const delivered = withLeasedPermits(turn, id, status);
+  if (delivered !== status) turn.state.invocations.put(id, delivered);
+  const grant = allowAttempt(turn, { id, metadata: status.metadata });
+  turn.effects.push({ kind: "limits-granted", invocationId: id, token: status.token, grant });
+}
+
+function reservationsOf({ claims, held }: Found, grantedMs: number): readonly Reservation[] {
+  const { number, path, charge } = held.ticket;
+  if (charge.length === 0) return [];
+  const granted = { number, path, grantedMs };
+  if (held.purpose !== "charge") return [{ ...granted, permit: held.permit, reserved: charge }];
+  const isPaid = (name: string) => claims.reservations.some(({ permit }) => permit === name);
+  return claims.permits
+    .filter((each) => each.path === path && each.completionId === undefined && !isPaid(each.name))
+    .map(({ name, cost }) => ({ ...granted, permit: name, reserved: chargeOf(cost) }));
+}
+
+function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
+  const { id, status, claims, held } = found;
+  const result = { kind: "failure", failure } as const;
+  const tickets = claims.tickets.filter((each) => each !== held);
+  if (held.purpose === "permit") {
+    const permit = claims.permits.find(({ name }) => name === held.permit) as Permit;
+    changeClaims(turn, id, { tickets, permits: claims.permits.filter((each) => each !== permit) });
+    answerRequest(turn, id, permit, result);
+    return;
+  }
+  assert(status.kind === "inboxed", "only what has never run is refused");
+  const { target } = status.metadata;
+  const answered = { invocationId: id, target, result, isRefused: true };
+  for (const sender of claims.senders ?? []) {
+    reply(turn, sender, { kind: "result", ...answered, expiresAtMs: undefined });
+  }
+  changeClaims(turn, id, { tickets, senders: undefined });
+  // An accepted send must not vanish, so keep a refusal that no caller receives. Format 5 does not
+  // do that for workflows.
+  const isHeard = status.sinks.length + (claims.senders?.length ?? 0) > 0;
+  const isKept = !isHeard && (hasWaitRule(turn.state) || !isWorkflowRun(target));
+  if (isKept || keepsEveryResult(turn, status.metadata)) {
+    completeRefused(turn, id, status, result);
+    return;
+  }
+  // Do not remember the request, so that its repeat counts as a new try.
+  const metadata = { ...status.metadata, submission: undefined };
+  completeUnstarted(turn, id, { ...status, metadata }, result, true);
+}
+
+function failureOfRefusal(refusal: TicketMessageOf<"refuse-ticket">): Failure {
+  const { cause, message, retryAfterMs } = refusal;
+  if (cause === "cost") return failureOf(400, message);
+  const seconds = `${Math.ceil(retryAfterMs / 1_000)}`;
+  return { ...failureOf(429, message), metadata: [[RETRY_AFTER, seconds]] };
+}
+
+/**
+ * Delays the reply to a send until a limit has accepted or refused its invocation. Returns false if
+ * the caller should reply now.
+ */
+export function awaitDecision(turn: Turn, id: InvocationId, sender: WaitingSend): boolean {
+  const status = turn.state.invocations.get(id);
+  if (status?.kind !== "inboxed" || status.metadata.hasClaims !== true) return false;
+  const senders = claimsOf(turn.state, id).senders?.filter(({ epoch }) => epoch === turn.epoch);
+  if (senders === undefined || senders.length >= SENDERS_MAX) return false;
+  changeClaims(turn, id, { senders: [...senders, sender] });
+  return true;
+}

@@ -1,0 +1,57 @@
+import { type InvocationId, instanceOf, isExclusive } from "#core/model/index";
+import type { ActiveInvocation } from "../active-invocation.ts";
+import type { AttemptStream } from "./attempt-stream.ts";
+
+interface AbandonedAttempt {
+  readonly active: ActiveInvocation;
+  readonly followers: (() => void)[];
+}
+
+/**
+ * Tracks abandoned attempts whose handlers may still be running. Work that must not run
+ * concurrently with such a handler waits here: the next attempt of the same invocation, and the
+ * next invocation that locks the same key.
+ */
+export class AbandonedAttempts {
+  readonly #byName = new Map<string, AbandonedAttempt>();
+
+  /** Registers a stream that its invocation has left, if the handler may still be running. */
+  add(active: ActiveInvocation, stream: AttemptStream): void {
+    if (!stream.mayStillRun) return;
+    const names = namesOf(active);
+    const abandoned: AbandonedAttempt = { active, followers: [] };
+    for (const name of names) this.#byName.set(name, abandoned);
+    stream.onGone = () => {
+      for (const name of names) {
+        if (this.#byName.get(name) === abandoned) this.#byName.delete(name);
+      }
+      for (const follow of abandoned.followers) follow();
+    };
+  }
+
+  /** Returns the invocations of a partition whose abandoned handlers may still be running. */
+  of(partitionId: number): InvocationId[] {
+    const invocations = [...this.#byName.values()].map(({ active }) => active);
+    const ids = invocations.filter((active) => active.partitionId === partitionId);
+    return [...new Set(ids.map(({ invocationId }) => invocationId))];
+  }
+
+  /**
+   * Calls `follow` when an abandoned handler that conflicts with `active` has ended.
+   * @returns false if there is no such handler, in which case `follow` is not called
+   */
+  awaitFor(active: ActiveInvocation, follow: () => void): boolean {
+    if (this.#byName.size === 0) return false;
+    for (const name of namesOf(active)) {
+      const abandoned = this.#byName.get(name);
+      if (abandoned === undefined) continue;
+      abandoned.followers.push(follow);
+      return true;
+    }
+    return false;
+  }
+}
+
+function namesOf({ invocationId, target }: ActiveInvocation): readonly string[] {
+  return isExclusive(target) ? [invocationId, instanceOf(target)] : [invocationId];
+}

@@ -1,0 +1,250 @@
+/** Decides where and how an attempt runs, and builds its replay. */
+
+import {
+  type AttemptFailure,
+  COMMAND_TYPES,
+  divideList,
+  INVOCATION_ID_BYTES,
+  type InvocationId,
+  isNotificationType,
+  randomSeedOf,
+  writeInvocationId,
+} from "#core/model/index";
+import type { ScopeRule } from "#core/model/services/calling-handler";
+import {
+  chooseVersion,
+  encodeFrames,
+  encodeStartFrame,
+  isSupportedVersion,
+  type ProtocolVersion,
+} from "#core/service-protocol/index";
+import { readUsed } from "#runtime/calls/call-flow";
+import { unreadableReporter } from "#runtime/calls/handler-cache";
+import type {
+  HandlerOptions,
+  ResolvedDeployment,
+  RetryPolicy,
+  SchemaView,
+} from "#runtime/schema/index";
+import type { AttemptContext, ResolveCommand } from "../attempt/attempt.ts";
+import { causeOf } from "../attempt/failure-cause.ts";
+import type { AttemptInput, EagerState } from "../invoker-contract.ts";
+import type { InvokerLimits } from "../resource-limits.ts";
+import type { ReleaseAssignment } from "./release-trial.ts";
+
+/** The deployment, protocol version and options with which an attempt runs. */
+export interface AttemptPlan {
+  readonly deployment: ResolvedDeployment;
+  readonly version: ProtocolVersion;
+  readonly options: HandlerOptions;
+  readonly used?: AttemptContext["used"];
+  readonly scopeRule?: ScopeRule | undefined;
+  readonly side?: ReleaseAssignment["side"] | undefined;
+}
+
+/** A plan, or the reason why there is none. In that case the retry policy decides what follows. */
+export type PlannedAttempt =
+  | { readonly ok: true; readonly plan: AttemptPlan }
+  | {
+      readonly ok: false;
+      readonly cause: AttemptFailure;
+      /** Policy of the handler, if it is known. */
+      readonly retryPolicy: RetryPolicy | undefined;
+    };
+
+/**
+ * Chooses the deployment and protocol version: the pinned ones, or else the service's latest
+ * deployment. The call is already accepted, so it may use deployments that new calls may not.
+ * @param versionMax newest protocol version for invocations that are not pinned
+ * @param joined the side of a running gradual release that gets the call instead of the latest
+ */
+export function planAttempt(
+  input: AttemptInput,
+  view: SchemaView,
+  versionMax: number,
+  joined?: ReleaseAssignment,
+): PlannedAttempt {
+  const schema = view.forAcceptedCalls ?? view;
+  const { target } = input;
+  const chosenId = input.pinnedDeploymentId ?? joined?.deploymentId;
+  const latest = schema.resolveHandler(target.service, target.handler);
+  const handler =
+    chosenId === undefined
+      ? latest
+      : schema.resolvePinnedHandler(chosenId, target.service, target.handler);
+  const id = chosenId ?? latest?.deploymentId;
+  const deployment = id === undefined ? undefined : schema.deployment(id);
+  if (handler === undefined || deployment === undefined) {
+    const cause = causeOf("RT0011", describeMissing(input, schema));
+    return { ok: false, cause, retryPolicy: latest?.options.retryPolicy };
+  }
+  const { options } = handler;
+  const version = versionOf(input.pinnedProtocolVersion, deployment, versionMax);
+  if (typeof version !== "number") {
+    return { ok: false, cause: version, retryPolicy: options.retryPolicy };
+  }
+  const template = handler.flow && view.allowsFlow?.() !== false ? handler.flow.used : undefined;
+  const used =
+    template &&
+    ((result: Uint8Array) =>
+      readUsed(template, resultsOf(input, result), unreadableReporter(view, handler)));
+  // A handler that a gradual release adds also has the old side's rule, but only until it is
+  // pinned. Its streams must not change scope then, so every attempt uses the rule of its own
+  // deployment.
+  const scopeRule =
+    handler.scopeRule && view.allowsFlow?.() !== false
+      ? schema.resolvePinnedHandler(deployment.id, target.service, target.handler)?.scopeRule
+      : undefined;
+  return { ok: true, plan: { deployment, version, options, used, scopeRule, side: joined?.side } };
+}
+
+/**
+ * Splits the result of a batch by call, since each call has its own cost and reports its own usage.
+ */
+function resultsOf({ group }: AttemptInput, result: Uint8Array): readonly Uint8Array[] {
+  return (group?.parts.length && divideList(result, group.parts)) || [result];
+}
+
+/** Returns a message that says which deployment or handler is missing, and how to fix that. */
+function describeMissing(
+  { pinnedDeploymentId: id, target }: AttemptInput,
+  schema: SchemaView,
+): string {
+  const name = `${target.service}/${target.handler}`;
+  if (id === undefined) {
+    return `no deployment was found for the handler ${name}; register one that has it`;
+  }
+  const elsewhere = "resume the invocation on another deployment";
+  const deployment = schema.deployment(id);
+  if (deployment === undefined) {
+    return (
+      `the deployment '${id}' was not found in the registry, it might have been removed; ` +
+      elsewhere
+    );
+  }
+  return (
+    `the deployment '${id}' at ${deployment.uri} no longer has the handler ${name}: it was ` +
+    `overwritten by one without it. Register one that has it there, with force, or ${elsewhere}`
+  );
+}
+
+function versionOf(
+  pinned: number | undefined,
+  deployment: ResolvedDeployment,
+  versionMax: number,
+): ProtocolVersion | AttemptFailure {
+  const { id, minProtocolVersion: min, maxProtocolVersion: max } = deployment;
+  if (pinned === undefined) {
+    return (
+      chooseVersion({ min, max }, versionMax) ??
+      causeOf(
+        "RT0013",
+        `the deployment '${id}' supports the service protocol versions [${min}, ${max}], ` +
+          `which do not include a version that this server speaks (up to ${versionMax})`,
+      )
+    );
+  }
+  if (isSupportedVersion(pinned) && pinned >= min && pinned <= max) return pinned;
+  return causeOf(
+    "RT0014",
+    `cannot resume the invocation: it runs on service protocol version ${pinned}, ` +
+      `the deployment '${id}' supports [${min}, ${max}]`,
+  );
+}
+
+/** Bytes of journal and state per Lambda call. In base64, this stays within Lambda's 6 MiB. */
+const LAMBDA_EAGER_BYTES_MAX = 4 * 1024 * 1024;
+
+/**
+ * Returns how many bytes of state the Start message may carry, or 0 for none. The handler reads the
+ * rest on demand.
+ */
+export function eagerStateBudget(
+  input: AttemptInput,
+  plan: AttemptPlan,
+  { eagerStateBytesMax }: InvokerLimits,
+): number {
+  const isWanted =
+    input.target.serviceType !== "service" && plan.options.preloadedStateKeys?.length !== 0;
+  if (!isWanted) return 0;
+  if (plan.deployment.lambda === undefined) return eagerStateBytesMax;
+  const available = input.entries.reduce(
+    (left, { body }) => left - body.length,
+    LAMBDA_EAGER_BYTES_MAX,
+  );
+  return Math.max(0, Math.min(available, eagerStateBytesMax));
+}
+
+/**
+ * The state in a Start message that carries none. It is marked partial, so the handler reads on
+ * demand.
+ */
+export const NO_EAGER_STATE: EagerState = { entries: [], partial: true };
+
+/** Builds the fixed inputs of the attempt's state machine. */
+export function attemptContextOf(
+  input: AttemptInput,
+  plan: AttemptPlan,
+  shared: { readonly limits: InvokerLimits; readonly resolveCommand: ResolveCommand },
+): AttemptContext {
+  let commandCount = 0;
+  let hasOutput = false;
+  for (const { type } of input.entries) {
+    if (!isNotificationType(type)) commandCount++;
+    if (type === COMMAND_TYPES.output) hasOutput = true;
+  }
+  const { deployment, options, version } = plan;
+  return {
+    target: input.target,
+    deploymentId: deployment.id,
+    version,
+    isPinned: input.pinnedDeploymentId !== undefined,
+    knownEntries: input.entries.length,
+    commandCount,
+    hasOutput,
+    isRequestResponse:
+      deployment.protocolMode === "request-response" || options.inactivityTimeoutMs === 0,
+    abortTimeoutMs: options.abortTimeoutMs,
+    bodyBytesMax: shared.limits.messageBytesMax,
+    futureDepthMax: shared.limits.futureDepthMax,
+    resolveCommand: shared.resolveCommand,
+    used: plan.used,
+    scopeRule: plan.scopeRule,
+    side: plan.side,
+  };
+}
+
+const idBytes = new Uint8Array(INVOCATION_ID_BYTES);
+
+/** Encodes the Start message and the journal as buffers to send. */
+export function encodeReplay(
+  invocationId: InvocationId,
+  input: AttemptInput,
+  details: {
+    readonly version: ProtocolVersion;
+    readonly state: EagerState;
+    readonly retryCount: number;
+    readonly nowMs: number;
+  },
+): readonly Uint8Array[] {
+  const { entries, target } = input;
+  const { version, state } = details;
+  const isNewest = version >= 7;
+  const lastEntryMs = entries[entries.length - 1]?.appendedAtMs ?? details.nowMs;
+  writeInvocationId(invocationId, idBytes, 0);
+  const start = encodeStartFrame({
+    id: idBytes,
+    debugId: input.shownId ?? invocationId,
+    knownEntries: entries.length,
+    state: state.entries,
+    partialState: state.partial,
+    key: target.key ?? "",
+    retryCount: details.retryCount,
+    durationSinceLastEntryMs: Math.max(0, details.nowMs - lastEntryMs),
+    randomSeed: input.randomSeed ?? randomSeedOf(idBytes, input.createdAtMs),
+    scope: isNewest ? target.scope : undefined,
+    limitKey: isNewest ? input.limitKey : undefined,
+    idempotencyKey: isNewest ? input.idempotencyKey : undefined,
+  });
+  return encodeFrames(entries, [start]);
+}

@@ -1,0 +1,211 @@
+import { errorMessage } from "#base/error-message";
+import { PROTOCOL_VERSION_MAX } from "#core/service-protocol/index";
+import type { ActiveInvocation } from "../active-invocation.ts";
+import { createAttempt, type ResolveCommand } from "../attempt/attempt.ts";
+import { causeOf } from "../attempt/failure-cause.ts";
+import { findUnfinishedSteps } from "../attempt/own-steps.ts";
+import type { AttemptInput, EagerState } from "../invoker-contract.ts";
+import type { InvokerOptions } from "../invoker-options.ts";
+import { confirmGrant } from "../limits/late-grants.ts";
+import type { SlotPreemption } from "../queues/slot-preemption.ts";
+import type { FailedAttempt } from "../retries/after-failure.ts";
+import type { OpenRequest } from "../transport/transport.ts";
+import {
+  type AttemptPlan,
+  attemptContextOf,
+  eagerStateBudget,
+  encodeReplay,
+  NO_EAGER_STATE,
+  planAttempt,
+} from "./attempt-plan.ts";
+import { type AttemptOwner, AttemptStream, type StreamEnvironment } from "./attempt-stream.ts";
+import type { DeploymentCalls } from "./deployment-call.ts";
+import { assignReleaseSide, mayLackRelease } from "./release-trial.ts";
+
+export interface AttemptStarterOptions {
+  readonly options: InvokerOptions;
+  readonly environment: StreamEnvironment;
+  readonly calls: DeploymentCalls;
+  readonly preemption: SlotPreemption;
+  readonly resolveCommand: ResolveCommand;
+  /** Returns the listener for the events of an invocation's stream. */
+  ownerOf(active: ActiveInvocation): AttemptOwner;
+  /**
+   * Called if an attempt fails without a stream. Such failures do not count in the retry count that
+   * the SDK gets.
+   */
+  onFailed(active: ActiveInvocation, failed: FailedAttempt): void;
+}
+
+interface PreparedAttempt {
+  readonly input: AttemptInput;
+  readonly plan: AttemptPlan;
+  readonly state: EagerState;
+}
+
+/** Starts attempts: reads journal and state, chooses the deployment, opens the stream. */
+export class AttemptStarter {
+  readonly #parts: AttemptStarterOptions;
+  readonly #options: InvokerOptions;
+
+  constructor(parts: AttemptStarterOptions) {
+    this.#parts = parts;
+    this.#options = parts.options;
+  }
+
+  start(active: ActiveInvocation): void {
+    const { clock } = this.#options;
+    active.phase = "starting";
+    active.attemptCount++;
+    active.lastStartAtMs = clock.nowMs();
+    active.startedAtMs = clock.monotonicMs();
+    const confirmed = confirmGrant(active, this.#options);
+    if (confirmed === undefined) this.#readInput(active);
+    else this.#whenRead(active, confirmed, () => this.#readInput(active));
+  }
+
+  #readInput(active: ActiveInvocation): void {
+    try {
+      const input = active.host.readInput(active.invocationId);
+      if (!(input instanceof Promise)) this.#continueWithInput(active, input);
+      else this.#whenRead(active, input, (value) => this.#continueWithInput(active, value));
+    } catch (error) {
+      this.#failRead(active, error);
+    }
+  }
+
+  #continueWithInput(active: ActiveInvocation, input: AttemptInput): void {
+    active.owner = input.owner ?? active.target;
+    const { schema, refreshSchema } = this.#options;
+    if (refreshSchema && mayLackRelease(input, schema(), active.lastStartAtMs ?? 0))
+      this.#whenRead(active, refreshSchema(), () => this.#plan(active, input));
+    else this.#plan(active, input);
+  }
+
+  #plan(active: ActiveInvocation, input: AttemptInput): void {
+    const versionMax = this.#options.protocolVersionMax ?? PROTOCOL_VERSION_MAX;
+    const schema = this.#options.schema();
+    active.schemaVersion = schema.version;
+    const split = schema.splitOf?.(input.target.service, input.target.handler);
+    const joined = split && assignReleaseSide(active, input, split, this.#options.trials);
+    const planned = planAttempt(input, schema, versionMax, joined);
+    active.trace = this.#options.tracer?.beginAttempt({
+      invocationId: active.invocationId,
+      input,
+      plan: planned.ok ? planned.plan : undefined,
+      number: active.attemptCount,
+      readyAtMs: active.readyAtMs,
+      startedAtMs: active.startedAtMs,
+    });
+    active.traceParent = active.trace?.context ?? input.traceParent;
+    if (!planned.ok) {
+      if (planned.retryPolicy !== undefined) active.retryPolicy = planned.retryPolicy;
+      this.#parts.onFailed(active, {
+        cause: planned.cause,
+        retryDelayMs: undefined,
+        neverStarted: true,
+      });
+      return;
+    }
+    const { plan } = planned;
+    const { limits } = this.#parts.environment;
+    active.retryPolicy = plan.options.retryPolicy;
+    active.lastDeploymentId = plan.deployment.id;
+    const bytesMax = eagerStateBudget(input, plan, limits);
+    if (bytesMax === 0) {
+      this.#openStream(active, { input, plan, state: NO_EAGER_STATE });
+      return;
+    }
+    const state = active.host.readState(input.target, {
+      bytesMax,
+      keys: plan.options.preloadedStateKeys,
+    });
+    if (!(state instanceof Promise)) this.#openStream(active, { input, plan, state });
+    else
+      this.#whenRead(active, state, (value) =>
+        this.#openStream(active, { input, plan, state: value }),
+      );
+  }
+
+  /** Calls `proceed` when the read resolves, unless the attempt is no longer the current one. */
+  #whenRead<T>(active: ActiveInvocation, read: Promise<T>, proceed: (value: T) => void): void {
+    const { attemptCount } = active;
+    const isCurrent = () => active.phase === "starting" && active.attemptCount === attemptCount;
+    read
+      .then((value) => {
+        if (isCurrent()) proceed(value);
+      })
+      .catch((error: unknown) => {
+        if (isCurrent()) this.#failRead(active, error);
+      });
+  }
+
+  #openStream(active: ActiveInvocation, { input, plan, state }: PreparedAttempt): void {
+    const { environment, calls, preemption, resolveCommand } = this.#parts;
+    const { deployment, version, options } = plan;
+    if (state.isCut === true) environment.observer.onEagerStateTruncated?.();
+    const context = attemptContextOf(input, plan, { limits: environment.limits, resolveCommand });
+    const request = calls.requestOf({
+      deployment,
+      version,
+      invocationId: active.invocationId,
+      target: input.target,
+      traceParent: active.traceParent,
+    });
+    const replay = encodeReplay(active.invocationId, input, {
+      version,
+      state,
+      retryCount: active.failuresSinceEntry,
+      nowMs: this.#options.clock.nowMs(),
+    });
+    const inactivityTimeoutMs = options.ownInactivityTimeoutMs ?? options.inactivityTimeoutMs;
+    const owner = this.#parts.ownerOf(active);
+    const attempt = createAttempt(context, findUnfinishedSteps(input.entries));
+    active.journalLength = input.entries.length;
+    const mode = deployment.protocolMode;
+    const { invocationId } = active;
+    const parts = { owner, attempt, invocationId, inactivityTimeoutMs, mode };
+    const stream = new AttemptStream(parts, environment);
+    stream.isLimited = active.limits !== undefined;
+    active.stream = stream;
+    active.phase = "running";
+    active.lastAwaitingOn = undefined;
+    const transport = this.#options.transports(deployment);
+    const { trial } = active;
+    const timed = trial && { ...request, onDequeued: () => trial.timeFromNow() };
+    stream.open(transport, withReceipt(timed ?? request, active, stream), replay);
+    preemption.onOpened(transport);
+    if (active.pendingCalls.length === 0) return;
+    for (const repeat of active.pendingCalls.splice(0)) repeat(stream);
+  }
+
+  #failRead(active: ActiveInvocation, error: unknown): void {
+    const message = errorMessage(error);
+    // Log the stack only the first time. Repetitions are counted like other failures.
+    if (active.lastFailure === undefined) {
+      const { invocationId } = active;
+      this.#options.logger.warn("Attempt could not be started", { invocationId, error });
+    }
+    const neverStarted = active.stream === undefined;
+    active.stream?.close();
+    active.stream = undefined;
+    const cause = causeOf("RT0006", `error when starting the attempt: ${message}`);
+    this.#parts.onFailed(active, { cause, retryDelayMs: undefined, neverStarted });
+  }
+}
+
+/**
+ * Tracks when the deployment confirms the request, since a start counts against a rate for longer
+ * if the confirmation is late.
+ */
+function withReceipt(
+  request: OpenRequest,
+  { limits }: ActiveInvocation,
+  stream: AttemptStream,
+): OpenRequest {
+  if (limits?.isMetered !== true) return request;
+  const onReceived = () => {
+    stream.isReceived = true;
+  };
+  return { ...request, onReceived };
+}

@@ -1,0 +1,588 @@
+import type { Clock } from "#base/clock";
+import type { AttemptEvent, Future, InvocationId, JournalEntry } from "#core/model/index";
+import { FrameDecoder } from "#core/service-protocol/index";
+import { advanceAttempt } from "../attempt/advance.ts";
+import type {
+  Attempt,
+  AttemptAction,
+  AttemptInputEvent,
+  AttemptOutcome,
+} from "../attempt/attempt.ts";
+import { isInStep } from "../attempt/attempt.ts";
+import { type Deadline, type Deadlines, NOT_SCHEDULED } from "../deadlines.ts";
+import type { AttemptMode, InvokerObserver } from "../invoker-observer.ts";
+import type { IntrusiveQueue, IntrusiveQueueItem } from "../queues/intrusive-queue.ts";
+import type { InvokerLimits } from "../resource-limits.ts";
+import { parseRetryAfter } from "../retries/retry-after.ts";
+import {
+  hasRunNothing,
+  mayOutliveStream,
+  type OpenRequest,
+  REFUSAL_STATUSES,
+  type RequestStream,
+  type ResponseHeaders,
+  type StreamHandlers,
+  type Transport,
+  type TransportError,
+} from "../transport/transport.ts";
+import { type CrashSuspects, SUSPECT_BYTES_MIN } from "./crash-suspects.ts";
+import type { MemoryBudget, MemoryWaiter } from "./memory-budget.ts";
+
+/** Messages of at least this size wait for memory if many arrive. Smaller messages never wait. */
+const LARGE_BYTES = 1024 * 1024;
+
+/** A command that waits for the result of a lookup. */
+type HeldCommand = Extract<AttemptAction, { readonly kind: "look-up" }> & {
+  /** Data that arrived after the command. Reading is paused, so there is little of it. */
+  readonly chunks: Uint8Array[];
+  isLookupStarted: boolean;
+  /** True if the response ended while the command was held. */
+  isLast: boolean;
+};
+
+/** Receives the events of a stream, at most once per received chunk. */
+export interface AttemptOwner {
+  /** Delivers events in stream order. If `outcome` is set, the attempt is over. */
+  onProgress(
+    stream: AttemptStream,
+    events: AttemptEvent[],
+    outcome: AttemptOutcome | undefined,
+  ): void;
+  /** Called when the handler reports what it awaits, which may differ from before. */
+  onAwaiting(stream: AttemptStream): void;
+}
+
+/** The dependencies that all streams of an invoker share. */
+export interface StreamEnvironment {
+  readonly clock: Clock;
+  readonly deadlines: Deadlines;
+  readonly limits: InvokerLimits;
+  readonly memory: MemoryBudget;
+  /** Records which invocation's large message is being read, in case it crashes the process. */
+  readonly suspects: CrashSuspects | undefined;
+  readonly observer: InvokerObserver;
+  /** Streams whose handlers can be asked to suspend, longest idle first. */
+  readonly silent: IntrusiveQueue<AttemptStream>;
+  /** True if the owner calls `onReportApplied` for each report, which enables backpressure. */
+  readonly countsAppliedReports: boolean;
+  /** Called for the head of each response that is no gateway error. */
+  onResponse(invocationId: InvocationId): void;
+}
+
+export interface AttemptStreamOptions {
+  readonly owner: AttemptOwner;
+  readonly attempt: Attempt;
+  readonly invocationId: InvocationId;
+  readonly inactivityTimeoutMs: number;
+  /** For metrics. */
+  readonly mode: AttemptMode;
+}
+
+/**
+ * Runs one attempt on one stream: feeds events to the attempt's state machine (`attempt/`), and
+ * carries out the actions that it returns.
+ *
+ * One timer runs at a time: `inactivity` while the request is open, then `abort`, then `drain`.
+ * `farewell` runs when the stream is closed but its handler may still be running.
+ */
+export class AttemptStream
+  implements StreamHandlers, Deadline, IntrusiveQueueItem<AttemptStream>, MemoryWaiter
+{
+  readonly #owner: AttemptOwner;
+  readonly #attempt: Attempt;
+  readonly #invocationId: InvocationId;
+  readonly #inactivityTimeoutMs: number;
+  readonly #mode: AttemptMode;
+  readonly #environment: StreamEnvironment;
+  readonly #decoder: FrameDecoder;
+  #request: RequestStream | undefined;
+  #timer: "inactivity" | "abort" | "drain" | "farewell" = "inactivity";
+  /** The unused part of the inactivity timeout, if the handler was asked to suspend early. */
+  #unusedInactivityMs = 0;
+  /** True once the handler's grace period for ending has expired. */
+  #hadGrace = false;
+  #lastActivityMs = 0;
+  #isRequestEnded = false;
+  #isClosed = false;
+  /** Gathers the events of one chunk. */
+  #events: AttemptEvent[] = [];
+  #outcome: AttemptOutcome | undefined;
+  #unappliedBytes = 0;
+  #chunkBytes = 0;
+  readonly #reportBytes: number[] = [];
+  #isPaused = false;
+  /** Bytes that this stream holds of the shared memory budget. */
+  #heldBytes = 0;
+  /** Bytes that this stream has reserved, or waits for, in the budget for large messages. */
+  #largeBytes = 0;
+  #awaitsMemory = false;
+  #held: HeldCommand | undefined;
+
+  // Fields of `Deadline`, written by `Deadlines`.
+  dueMs = 0;
+  heapIndex = NOT_SCHEDULED;
+
+  // Fields of `IntrusiveQueueItem`, written by `IntrusiveQueue`.
+  line: IntrusiveQueue<AttemptStream> | undefined = undefined;
+  before: AttemptStream | undefined = undefined;
+  behind: AttemptStream | undefined = undefined;
+
+  /** Value of `x-restate-server` of the response. */
+  server: string | undefined;
+  /** The transport on which the stream was opened. */
+  transport: Transport | undefined;
+  /**
+   * True while the attempt is over but its handler may still be running. It becomes false when the
+   * response ends or the grace period expires, and then `onGone` is called.
+   */
+  mayStillRun = false;
+  /** True if the invocation had a grant from its limits when the stream opened. */
+  isLimited = false;
+  /** The deployment has confirmed that it has the request, before the head of its response. */
+  isReceived = false;
+  /** No connection to the deployment could be opened. */
+  isUnreachable = false;
+  /** The attempt has failed before its handler can have run. */
+  neverStarted = false;
+  /** The response has status 502 or 503, with which a proxy reports that its backend is down. */
+  isGatewayError = false;
+  onGone: (() => void) | undefined;
+
+  constructor(parts: AttemptStreamOptions, environment: StreamEnvironment) {
+    this.#owner = parts.owner;
+    this.#attempt = parts.attempt;
+    this.#invocationId = parts.invocationId;
+    this.#inactivityTimeoutMs = parts.inactivityTimeoutMs;
+    this.#mode = parts.mode;
+    this.#environment = environment;
+    this.#decoder = new FrameDecoder(environment.limits.messageBytesMax);
+  }
+
+  /** True once the response has begun, whatever its status. */
+  get hasHead(): boolean {
+    return this.#attempt.hasHead;
+  }
+
+  /** True once a command or a proposal was stored. */
+  get hasProgress(): boolean {
+    return this.#attempt.hasProgress;
+  }
+
+  /**
+   * Returns true once the handler has progressed beyond the previous, failed attempt.
+   * @param failedCommand index of the command at which that attempt failed, if known
+   */
+  isBeyond(failedCommand: number | undefined): boolean {
+    const { unfinishedSteps, hasProgress, isAwaiting } = this.#attempt;
+    for (const { index } of unfinishedSteps?.values() ?? []) {
+      if (index === failedCommand) return false;
+    }
+    return hasProgress || (isAwaiting && !isInStep(this.#attempt));
+  }
+
+  /** The future that the handler reports it is waiting for. */
+  get awaitingOn(): Future | undefined {
+    return this.#attempt.awaitingOn;
+  }
+
+  /** True if the handler has reported that it waits, and nothing was sent to it since. */
+  get isAwaiting(): boolean {
+    return this.#attempt.isAwaiting;
+  }
+
+  /** A step of the handler may be running. */
+  get isInStep(): boolean {
+    return isInStep(this.#attempt) || this.#request?.hidesSteps === true;
+  }
+
+  /** Time since the last message in either direction. */
+  get silentMs(): number {
+    return this.#environment.clock.monotonicMs() - this.#lastActivityMs;
+  }
+
+  /** Opens the stream and sends the replay. */
+  open(transport: Transport, request: OpenRequest, replay: readonly Uint8Array[]): void {
+    this.transport = transport;
+    this.#request = transport.open(request, this);
+    this.#write(replay);
+    this.#lastActivityMs = this.#environment.clock.monotonicMs();
+    if (this.#attempt.phase === "half-closed") {
+      this.#unusedInactivityMs = this.#inactivityTimeoutMs;
+      this.#endRequest();
+    }
+    this.#arm();
+  }
+
+  notify(entryIndex: number, entry: JournalEntry): void {
+    this.#advanceAndSettle({ kind: "notification", entryIndex, entry });
+  }
+
+  /** Sends the acknowledgement that a command requested. */
+  acknowledgeCommand(commandIndex: number): void {
+    this.#advanceAndSettle({ kind: "command-durable", commandIndex });
+  }
+
+  /** Sends the short acknowledgement that a proposal requested. */
+  acknowledgeRun(entryIndex: number, completionId: number): void {
+    this.#advanceAndSettle({ kind: "run-durable", entryIndex, completionId });
+  }
+
+  /**
+   * Called when the partition has applied the oldest pending report.
+   * @param leftCount reports still pending, including reports to limits, which this stream did not
+   *   send
+   */
+  onReportApplied(leftCount: number): void {
+    if (this.#reportBytes.length <= leftCount) return;
+    this.#unappliedBytes -= this.#reportBytes.shift() ?? 0;
+    if (!this.#isClosed) this.#hold(this.#decoder.bufferedBytes + this.#unappliedBytes);
+    if (this.#held !== undefined) this.#lookUp(this.#held);
+    if (!this.#isPaused || this.#unappliedBytes > this.#environment.limits.unappliedBytesMax)
+      return;
+    this.#isPaused = false;
+    this.#resumeReading();
+  }
+
+  /** Called by `MemoryBudget` when reading of the large message can resume. */
+  onMemory(): void {
+    this.#awaitsMemory = false;
+    this.#noteActivity();
+    this.#resumeReading();
+  }
+
+  /** Asks the handler to suspend now. It keeps the rest of its inactivity timeout. */
+  askToSuspend(): void {
+    if (this.#attempt.phase !== "live") return;
+    this.#unusedInactivityMs = Math.max(0, this.#inactivityTimeoutMs - this.silentMs);
+    this.#advanceAndSettle({ kind: "inactivity-timeout" });
+  }
+
+  /** Stops reporting the handler's events, and gives the handler a short time to end. */
+  abandon(): void {
+    if (this.#isClosed) return;
+    if (!this.#attempt.hasHead && this.#request?.hidesSteps !== true) {
+      // The request may not have been sent yet. Closing ensures that it never is.
+      this.close();
+      return;
+    }
+    this.#attempt.phase = "over";
+    this.mayStillRun = true;
+    this.#drain();
+  }
+
+  /** Resets the stream, and stops reporting. */
+  close(): void {
+    if (this.#isClosed) return;
+    this.#attempt.phase = "over";
+    this.mayStillRun = this.isInStep;
+    this.#request?.reset();
+    this.#finishStream();
+  }
+
+  onHead(status: number, headers: ResponseHeaders): void {
+    this.neverStarted = REFUSAL_STATUSES.has(status);
+    const { clock, observer } = this.#environment;
+    observer.onResponseHead?.(status, this.#mode);
+    this.server = headers.get("x-restate-server");
+    this.isGatewayError = status === 502 || status === 503;
+    if (!this.isGatewayError) this.#environment.onResponse(this.#invocationId);
+    this.#advanceAndSettle({
+      kind: "head",
+      status,
+      contentType: headers.get("content-type"),
+      retryAfterMs:
+        status === 200 ? undefined : parseRetryAfter(headers.get("retry-after"), clock.nowMs()),
+    });
+  }
+
+  onData(chunk: Uint8Array): void {
+    this.#environment.observer.onBytesReceived?.(chunk.length, this.#mode);
+    if (this.#attempt.phase === "over") return;
+    if (this.#held === undefined) this.#readMessages(chunk);
+    else this.#held.chunks.push(Buffer.from(chunk));
+  }
+
+  #readMessages(chunk: Uint8Array): void {
+    this.#decoder.push(chunk);
+    let isActive = false;
+    let suspects: CrashSuspects | undefined;
+    const { awaitingOn } = this.#attempt;
+    // The outcome ends the loop: what follows a terminal or a failing message is discarded.
+    while (this.#outcome === undefined && this.#held === undefined) {
+      const frame = this.#decoder.next();
+      if (frame === undefined) break;
+      isActive = true;
+      if (frame.kind === "frame") {
+        this.#chunkBytes += frame.body.length;
+        if (frame.body.length >= SUSPECT_BYTES_MIN && suspects === undefined) {
+          suspects = this.#environment.suspects;
+          suspects?.startsReading(this.#invocationId);
+        }
+      }
+      this.#advance({ kind: "message", frame });
+    }
+    if (isActive) this.#noteActivity();
+    this.#hold(this.#decoder.bufferedBytes + this.#unappliedBytes);
+    if (this.#environment.memory.isExceeded && this.#outcome === undefined) {
+      this.#advance({ kind: "out-of-memory" });
+    }
+    this.#settle();
+    if (this.#attempt.awaitingOn !== awaitingOn) this.#owner.onAwaiting(this);
+    suspects?.hasRead(this.#invocationId);
+    if (this.#held === undefined) this.#reserveLarge();
+    else this.#lookUp(this.#held);
+  }
+
+  /** Waits until the earlier commands are applied, so that the handler sees its own changes. */
+  #lookUp(held: HeldCommand): void {
+    if (held.isLookupStarted || this.#reportBytes.length > 0 || this.#attempt.phase === "over")
+      return;
+    held.isLookupStarted = true;
+    held.late.lookUp((resolved) => {
+      this.#held = undefined;
+      if (this.#attempt.phase !== "over") {
+        this.#advance({ kind: "looked-up", frame: held.frame, resolved });
+        this.#noteActivity();
+        this.#readMessages(Buffer.concat(held.chunks));
+      }
+      if (held.isLast) this.onEnd();
+      else if (!this.#isClosed) this.#resumeReading();
+    });
+  }
+
+  onEnd(): void {
+    if (this.#held !== undefined && this.#attempt.phase !== "over") {
+      this.#held.isLast = true;
+      return;
+    }
+    this.mayStillRun = false;
+    this.#advanceAndSettle({ kind: "end-of-stream" });
+    this.#finishStream();
+  }
+
+  onError(error: TransportError): void {
+    this.isUnreachable = error.code === "CONNECT_FAILED";
+    if (!this.hasHead) this.neverStarted = hasRunNothing(error);
+    this.mayStillRun = this.isInStep && mayOutliveStream(error);
+    this.#advanceAndSettle({ kind: "stream-failed", message: error.message });
+    this.#finishStream();
+  }
+
+  /** Called by `Deadlines`. */
+  fire(): void {
+    if (this.#timer === "farewell") {
+      this.#leaveForGood();
+      return;
+    }
+    if (this.#timer === "drain") {
+      this.#hadGrace = true;
+      this.close();
+      return;
+    }
+    // A stream that is not being read cannot show activity, and neither can a running Lambda
+    // function. A timeout would not stop the function, only lose its result.
+    const isMute = this.#awaitsMemory || this.#request?.hidesSteps === true;
+    const idleMs = isMute ? 0 : this.silentMs;
+    const timeoutMs = this.#timeoutMs();
+    if (idleMs < timeoutMs) {
+      // There was activity since the timer was set; moving it each time would cost more.
+      this.#environment.deadlines.schedule(this, timeoutMs - idleMs);
+      return;
+    }
+    const kind = this.#timer === "inactivity" ? "inactivity-timeout" : "abort-timeout";
+    this.#hadGrace = kind === "abort-timeout";
+    this.#advanceAndSettle({ kind });
+  }
+
+  /**
+   * A handler that is late to suspend gets a little more than the abort timeout, so that what it
+   * finishes in that time is kept, and its next attempt does not run concurrently.
+   */
+  #timeoutMs(): number {
+    if (this.#timer === "inactivity") return this.#inactivityTimeoutMs;
+    const { drainTimeoutMs } = this.#environment.limits;
+    return this.#unusedInactivityMs + this.#attempt.context.abortTimeoutMs + drainTimeoutMs;
+  }
+
+  #arm(): void {
+    if (this.#isClosed || this.#attempt.phase === "over") return;
+    this.#timer = this.#attempt.phase === "live" ? "inactivity" : "abort";
+    this.#environment.deadlines.schedule(this, this.#timeoutMs());
+  }
+
+  #advanceAndSettle(event: AttemptInputEvent): void {
+    if (this.#isClosed || this.#attempt.phase === "over") return;
+    this.#advance(event);
+    if (this.#isActivity(event)) this.#noteActivity();
+    this.#settle();
+  }
+
+  #noteActivity(): void {
+    this.#lastActivityMs = this.#environment.clock.monotonicMs();
+    const { phase, hasHead } = this.#attempt;
+    if (phase === "live" && hasHead && !isInStep(this.#attempt))
+      this.#environment.silent.join(this);
+    else this.line?.remove(this);
+  }
+
+  /**
+   * Messages in both directions reset the inactivity timer. Only the peer's reset the abort timer.
+   */
+  #isActivity({ kind }: AttemptInputEvent): boolean {
+    if (kind === "head") return true;
+    const isSent = kind === "notification" || kind === "run-durable" || kind === "command-durable";
+    return isSent && this.#timer === "inactivity";
+  }
+
+  #advance(event: AttemptInputEvent): void {
+    for (const action of advanceAttempt(this.#attempt, event)) this.#carryOut(action);
+  }
+
+  #carryOut(action: AttemptAction): void {
+    switch (action.kind) {
+      case "report":
+        this.#events.push(action.event);
+        return;
+      case "write":
+        this.#write(action.buffers);
+        return;
+      case "half-close":
+        this.#endRequest();
+        this.#lastActivityMs = this.#environment.clock.monotonicMs();
+        this.#arm();
+        return;
+      case "look-up":
+        this.#held = {
+          ...action,
+          chunks: [this.#decoder.takeRest()],
+          isLookupStarted: false,
+          isLast: false,
+        };
+        this.#freeLarge();
+        this.#request?.pauseReading();
+        return;
+      case "finish":
+        this.#outcome = action.outcome;
+        return;
+    }
+  }
+
+  /**
+   * Reports the events from one input as one record, and leaves the stream if the attempt is over.
+   */
+  #settle(): void {
+    const outcome = this.#outcome;
+    if (this.#events.length === 0 && outcome === undefined) return;
+    const events = this.#events;
+    this.#events = [];
+    this.#outcome = undefined;
+    this.#countReport();
+    if (outcome !== undefined) this.#leave(outcome);
+    this.#owner.onProgress(this, events, outcome);
+  }
+
+  #countReport(): void {
+    const bytes = this.#chunkBytes;
+    this.#chunkBytes = 0;
+    if (!this.#environment.countsAppliedReports) return;
+    this.#reportBytes.push(bytes);
+    this.#unappliedBytes += bytes;
+    if (this.#isPaused || this.#unappliedBytes <= this.#environment.limits.unappliedBytesMax)
+      return;
+    this.#isPaused = true;
+    this.#request?.pauseReading();
+  }
+
+  #resumeReading(): void {
+    if (!this.#isPaused && !this.#awaitsMemory && !this.#held) this.#request?.resumeReading();
+  }
+
+  /**
+   * Reserves memory for a large message until it is reported. Without memory, reading pauses and
+   * the deployment waits.
+   */
+  #reserveLarge(): void {
+    const bytes = this.#decoder.awaitedBytes;
+    if (bytes === 0) this.#freeLarge();
+    if (bytes < LARGE_BYTES || this.#largeBytes > 0 || this.#attempt.phase === "over") return;
+    this.#largeBytes = bytes;
+    if (this.#environment.memory.takeLarge(bytes, this)) return;
+    this.#awaitsMemory = true;
+    this.#request?.pauseReading();
+  }
+
+  #freeLarge(): void {
+    const bytes = this.#largeBytes;
+    if (bytes === 0) return;
+    const { memory } = this.#environment;
+    this.#largeBytes = 0;
+    this.#awaitsMemory = false;
+    if (!memory.withdraw(this)) memory.releaseLarge(bytes);
+  }
+
+  /** After the outcome, resets the stream or gives the peer a short time to end it. */
+  #leave(outcome: AttemptOutcome): void {
+    if (outcome.kind === "failed" && outcome.isReset) this.close();
+    else this.#drain();
+  }
+
+  #drain(): void {
+    const { deadlines, limits } = this.#environment;
+    this.#hold(0);
+    const wasHeldUp = this.#isPaused || this.#awaitsMemory || this.#held !== undefined;
+    this.#freeLarge();
+    this.#endRequest();
+    this.line?.remove(this);
+    if (wasHeldUp) this.#request?.resumeReading();
+    this.#timer = "drain";
+    deadlines.schedule(this, limits.drainTimeoutMs);
+  }
+
+  /** Updates this stream's share of the memory budget. */
+  #hold(bytes: number): void {
+    if (bytes === this.#heldBytes) return;
+    this.#environment.memory.change(bytes - this.#heldBytes);
+    this.#heldBytes = bytes;
+  }
+
+  /** Cleans up the closed stream. Its handler may still be in a step, which cannot be stopped. */
+  #finishStream(): void {
+    const { deadlines, limits } = this.#environment;
+    this.#isClosed = true;
+    this.#hold(0);
+    this.#freeLarge();
+    this.line?.remove(this);
+    if (this.mayStillRun && !this.#hadGrace) {
+      this.#timer = "farewell";
+      deadlines.schedule(this, limits.drainTimeoutMs);
+      return;
+    }
+    deadlines.cancel(this);
+    this.#leaveForGood();
+  }
+
+  #leaveForGood(): void {
+    this.mayStillRun = false;
+    const { onGone } = this;
+    this.onGone = undefined;
+    onGone?.();
+  }
+
+  #write(buffers: readonly Uint8Array[]): void {
+    const { onBytesSent } = this.#environment.observer;
+    if (onBytesSent !== undefined) {
+      let bytes = 0;
+      for (const buffer of buffers) bytes += buffer.length;
+      this.#environment.observer.onBytesSent?.(bytes, this.#mode);
+    }
+    const [only] = buffers;
+    this.#request?.write(buffers.length === 1 && only !== undefined ? only : buffers);
+  }
+
+  #endRequest(): void {
+    if (this.#isRequestEnded) return;
+    this.#isRequestEnded = true;
+    this.line?.remove(this);
+    this.#request?.end();
+  }
+}

@@ -1,0 +1,35 @@
+import type { AttemptEvent, AttemptFailure, InvocationId } from "#core/model/index";
+import type { ResolvedDeployment } from "#runtime/schema/index";
+import type { AttemptInput } from "../invoker-contract.ts";
+import type { AttemptResult } from "../invoker-observer.ts";
+
+/** An attempt that has read its journal. */
+export interface BegunAttempt {
+  readonly invocationId: InvocationId;
+  readonly input: AttemptInput;
+  /** Undefined if no deployment can run it. */
+  readonly plan: { readonly deployment: ResolvedDeployment; readonly version: number } | undefined;
+  /** Number of the attempt since the handover, from 1. */
+  readonly number: number;
+  /**
+   * The times at which the attempt began to wait for a slot and got one, on the monotonic clock.
+   */
+  readonly readyAtMs: number;
+  readonly startedAtMs: number;
+}
+
+/** Traces one attempt. Its methods are cheap and do not throw. */
+export interface AttemptTrace {
+  /** The trace context for the deployment. */
+  readonly context: string;
+  /** Records the handler's events, and adds the trace context to its calls in place. */
+  note(events: AttemptEvent[]): void;
+  /**
+   * Ends the trace. `abandoned` means that the invocation was killed or its node no longer leads.
+   */
+  end(result: AttemptResult | "abandoned", cause?: AttemptFailure): void;
+}
+
+export interface AttemptTracer {
+  beginAttempt(attempt: BegunAttempt): AttemptTrace;
+}

@@ -1,0 +1,348 @@
+/** Resolves the services, handlers and ids that commands name, against the latest registry. */
+
+import { assertNever } from "#base/assert";
+import {
+  type BuiltInRequest,
+  failureOf,
+  type InvocationId,
+  type InvocationTarget,
+  isInvocationless,
+  type JournalCommand,
+  LIMITS_SERVICE,
+  mintInvocationId,
+  type PermitRequest,
+  parseAwakeableId,
+  parseInvocationId,
+  type ResolvedCall,
+  SERVICE_BUCKET_COUNT,
+  ULID_RANDOM_BYTES,
+  ulidFromParts,
+} from "#core/model/index";
+import type { CallingHandler } from "#core/model/services/calling-handler";
+import type { CallRequest, WireCommand } from "#core/service-protocol/index";
+import { buildCall, resolveTarget } from "#runtime/calls/build-call";
+import type { IdSources } from "#runtime/calls/call-identity";
+import { invocationIdOf } from "#runtime/calls/call-subject";
+import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
+import { scopeOfAttach } from "#runtime/calls/inherited-scope";
+import { checkLimitKey, type FlowFeatures, type FlowProblem } from "#runtime/calls/scope-checks";
+import type { SchemaView } from "#runtime/schema/index";
+import { describeMissingScope } from "#runtime/schema/scope-rule";
+import { sideOfCaller } from "#runtime/schema/split";
+import type { CommandRefusal, DeferredCommand, ResolvedCommand } from "../attempt/attempt.ts";
+import { readPermitRequest } from "../limits/permit-request.ts";
+
+type CallCommand = Extract<WireCommand, { readonly kind: "call" | "one-way-call" }>;
+
+const PERMITS_TARGET: InvocationTarget = {
+  serviceType: "service",
+  handlerType: "shared",
+  service: LIMITS_SERVICE,
+  handler: "acquire",
+  key: undefined,
+  scope: undefined,
+};
+
+/**
+ * The result of parsing a built-in call. `problem` is the handler's mistake. After `notYet`, the
+ * same call may succeed later.
+ */
+export type BuiltInCallResult =
+  | BuiltInRequest
+  | { readonly problem: string }
+  | { readonly notYet: string };
+
+/** Parses a call of `stet.streams`, `stet.links` or `stet.objects`. `lookUp` never rejects. */
+export type BuiltInCalls = (
+  request: CallRequest,
+  call: {
+    readonly isSend: boolean;
+    readonly calleeId: InvocationId;
+    readonly caller?: CallingHandler | undefined;
+  },
+) => BuiltInCallResult | { lookUp(): Promise<BuiltInCallResult> };
+
+export interface CallResolverOptions extends IdSources {
+  readonly builtIn?: BuiltInCalls | undefined;
+  readonly schema: () => SchemaView;
+  readonly features: FlowFeatures;
+}
+
+/**
+ * Resolves the commands of all handlers on a node. It works synchronously, except for built-in
+ * calls that need a lookup, for which it returns a `DeferredCommand`.
+ */
+export class CallResolver {
+  readonly #options: CallResolverOptions;
+  readonly #handlers: HandlerCache;
+
+  constructor(options: CallResolverOptions) {
+    this.#options = options;
+    this.#handlers = new HandlerCache(options.schema);
+  }
+
+  /** Turns the ids and names of a decoded command into the form that the partition stores. */
+  resolve(command: WireCommand, caller: CallingHandler): ResolvedCommand | DeferredCommand {
+    switch (command.kind) {
+      case "call":
+      case "one-way-call":
+        return this.#resolveAnyCall(command, caller);
+      case "send-signal":
+        return resolveSignal(command);
+      case "complete-awakeable":
+        return resolveAwakeable(command);
+      case "attach-invocation":
+      case "get-invocation-output":
+        return resolveAttach(command, this.#options.schema(), caller);
+      default:
+        return accepted(command);
+    }
+  }
+
+  #resolveAnyCall(command: CallCommand, caller: CallingHandler): ResolvedCommand | DeferredCommand {
+    const { invocationIdCompletionId } = command;
+    let { request } = command;
+    const entry = this.#findHandler(request.service, request.handler);
+    if (entry === undefined) return this.#resolveUnregistered(command, caller);
+    const { scopeRule } = entry.resolved;
+    if (scopeRule !== undefined && !request.scope && entry.allowsFlow()) {
+      const scope = scopeRule.inherits ? caller.target.scope : undefined;
+      if (scope === undefined && scopeRule.isRequired) {
+        const advice = scopeRule.inherits ? "and the caller has none" : "so give the call one";
+        return this.#invalid(command, `${describeMissingScope(request.service)}, ${advice}`);
+      }
+      request = { ...request, scope };
+    }
+    const built = this.#resolveCall(request, entry);
+    if ("kind" in built) return refused(built);
+    if (built.problem !== undefined) return this.#invalid(command, built.problem);
+    const call = this.#withSide(built.call, caller, command.kind);
+    if (command.kind === "call") {
+      const { completionId } = command;
+      return accepted({ kind: "call", call, invocationIdCompletionId, completionId });
+    }
+    const { invokeTimeMs } = command;
+    return accepted({ kind: "one-way-call", call, invocationIdCompletionId, invokeTimeMs });
+  }
+
+  /** During a gradual release, a call of a plain service stays on the side of its caller. */
+  #withSide(call: ResolvedCall, caller: CallingHandler, kind: CallCommand["kind"]): ResolvedCall {
+    const { serviceType, service, handler } = call.target;
+    if (serviceType !== "service") return call;
+    const split = this.#options.schema().splitOf?.(service, handler);
+    const side = split && sideOfCaller(split, caller);
+    if (side === undefined) return call;
+    // The caller does not wait for a send, so a send has no blocker.
+    return { ...call, side: kind === "call" ? side : { ...side, blocker: undefined } };
+  }
+
+  /**
+   * Rejects an invalid call. A waiting caller gets a failure that it can handle. A send would be
+   * lost silently, so the attempt fails instead.
+   */
+  #invalid(command: CallCommand, reason: string): ResolvedCommand {
+    const problem = `${command.request.service}/${command.request.handler}: ${reason}`;
+    return command.kind === "call"
+      ? this.#permit(command, { kind: "invalid", problem })
+      : refused(precondition("RT0017", problem));
+  }
+
+  #resolveUnregistered(
+    command: CallCommand,
+    caller: CallingHandler,
+  ): ResolvedCommand | DeferredCommand {
+    const { service, handler } = command.request;
+    const { schema, clock, builtIn } = this.#options;
+    const isLater = command.kind === "one-way-call" && command.invokeTimeMs > clock.nowMs();
+    if (service !== LIMITS_SERVICE && isInvocationless(service) && builtIn !== undefined) {
+      if (!isLater) return this.#builtIn(command, builtIn, caller);
+      return refused(precondition("RT0017", `a call of ${service} cannot be sent with a delay`));
+    }
+    if (service !== LIMITS_SERVICE || schema().allowsFlow?.() === false) {
+      const reason = `the service handler ${service}/${handler} was not found`;
+      return refused(precondition("RT0018", reason));
+    }
+    const mode = command.kind === "call" ? "call" : isLater ? "delayed" : "send";
+    const { request, unheard } = readPermitRequest(command.request, mode);
+    if (unheard !== undefined) {
+      const sender = { service: caller.target.service, handler: caller.target.handler };
+      schema().onUnreadable?.({ ...sender, metadata: service, detail: unheard });
+    }
+    if (request.kind === "acquire" && request.maxWaitMs && schema().allowsWaits?.() === false) {
+      const reason = `${LIMITS_SERVICE} takes max_wait after "stet cluster finish-upgrade"`;
+      return refused(precondition("RT0018", reason));
+    }
+    return this.#permit(command, request);
+  }
+
+  #permit(command: CallCommand, request: PermitRequest): ResolvedCommand {
+    return accepted({ kind: "permit", request, ...this.#withoutCallee(command) });
+  }
+
+  #builtIn(
+    command: CallCommand,
+    builtIn: BuiltInCalls,
+    caller: CallingHandler,
+  ): ResolvedCommand | DeferredCommand {
+    const ids = this.#withoutCallee(command);
+    const isSend = command.kind !== "call";
+    const answer = builtIn(command.request, { isSend, calleeId: ids.calleeId, caller });
+    const resolve = (read: BuiltInCallResult): ResolvedCommand => {
+      if ("notYet" in read) return refused(precondition("RT0018", read.notYet));
+      if (!("problem" in read)) return accepted({ kind: "built-in", request: read, ...ids });
+      if (isSend) return refused(precondition("RT0017", read.problem));
+      const result = { kind: "failure", failure: failureOf(400, read.problem) } as const;
+      return accepted({ kind: "built-in", request: { kind: "answered", result }, ...ids });
+    };
+    if (!("lookUp" in answer)) return resolve(answer);
+    return { lookUp: (onResolved) => void answer.lookUp().then(resolve).then(onResolved) };
+  }
+
+  /** Returns the ids for a call that the state machine handles itself, without an invocation. */
+  #withoutCallee(command: CallCommand) {
+    const { clock, random } = this.#options;
+    const ulid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
+    return {
+      calleeId: mintInvocationId(PERMITS_TARGET, random.nextBelow(SERVICE_BUCKET_COUNT), ulid),
+      invocationIdCompletionId: command.invocationIdCompletionId,
+      completionId: command.kind === "call" ? command.completionId : undefined,
+    };
+  }
+
+  #resolveCall(
+    request: CallRequest,
+    entry: HandlerEntry,
+  ): { readonly call: ResolvedCall; readonly problem: string | undefined } | CommandRefusal {
+    const { headers, parameter: payload } = request;
+    const keyProblem = findKeyProblem(request, entry);
+    if (keyProblem !== undefined) return precondition("RT0017", keyProblem);
+    const key = entry.plainTarget.serviceType === "service" ? undefined : request.key;
+    const scope = orNone(request.scope);
+    const resolved = resolveTarget(entry, { key, scope }, this.#options.features);
+    if (!resolved.ok) return precondition("RT0024", describe(resolved.problem, request));
+    const target = resolved.value;
+    const checked = checkLimitKey(request.limitKey, target.scope);
+    if (!checked.ok) return precondition("RT0024", describe(checked.problem, request));
+    const limitKey = checked.value;
+    const given = request.idempotencyKey;
+    const { id, idempotencyKey, retention, flow, problem } = buildCall(
+      entry,
+      {
+        target,
+        headers,
+        payload,
+        limitKey,
+        wayIn: "handler",
+        idempotencyKey: given,
+        mayMissOutcome: false,
+      },
+      this.#options,
+    );
+    const call = {
+      calleeId: id,
+      target,
+      headers,
+      payload,
+      idempotencyKey,
+      limitKey,
+      retention,
+      flow,
+    };
+    return { call, problem };
+  }
+
+  #findHandler(service: string, handler: string): HandlerEntry | undefined {
+    const entry = this.#handlers.service(service);
+    return entry === undefined ? undefined : this.#handlers.handler(entry, handler);
+  }
+}
+
+/** On the wire, an empty scope means no scope. */
+function orNone(scope: string | undefined): string | undefined {
+  return scope === "" ? undefined : scope;
+}
+
+function accepted(command: JournalCommand): ResolvedCommand {
+  return { ok: true, command };
+}
+
+function refused(refusal: CommandRefusal): ResolvedCommand {
+  return { ok: false, refusal };
+}
+
+function precondition(documentedCode: string, reason: string): CommandRefusal {
+  return { kind: "precondition", documentedCode, reason };
+}
+
+function findKeyProblem(request: CallRequest, { plainTarget }: HandlerEntry): string | undefined {
+  if (plainTarget.serviceType === "service" && request.key !== "") {
+    return (
+      `a key was provided, but the callee '${request.service}' is a Service. ` +
+      "Only VirtualObjects or Workflows accept a key"
+    );
+  }
+  if (request.idempotencyKey === "") return "the idempotency key provided in the request is empty";
+  return undefined;
+}
+
+function describe(problem: FlowProblem, { scope, limitKey }: CallRequest): string {
+  switch (problem.kind) {
+    case "scope-malformed":
+      return `the provided scope '${scope}' is invalid: ${problem.reason}`;
+    case "scopes-off":
+      return "scoped invocations require flow control experimental feature to be enabled";
+    case "scoped-objects-off":
+      return "scope is not supported for Virtual Object targets";
+    case "limit-key-malformed":
+      return `the provided limit key '${limitKey}' is invalid: ${problem.reason}`;
+    case "limit-key-without-scope":
+      return (
+        "limit key was provided without a scope. " +
+        "Limit keys take effect only when used in combination with scope"
+      );
+    default:
+      return assertNever(problem);
+  }
+}
+
+function resolveSignal(
+  command: Extract<WireCommand, { readonly kind: "send-signal" }>,
+): ResolvedCommand {
+  const target = parseInvocationId(command.targetId);
+  if (!target.ok) return refused(badField("target_invocation_id", target.error));
+  const { signal, result } = command;
+  return accepted({ kind: "send-signal", targetId: target.value, signal, result });
+}
+
+function resolveAwakeable(
+  command: Extract<WireCommand, { readonly kind: "complete-awakeable" }>,
+): ResolvedCommand {
+  const awakeable = parseAwakeableId(command.awakeableId);
+  if (!awakeable.ok) return refused(badField("awakeable_id", awakeable.error));
+  const { kind, invocationId, index } = awakeable.value;
+  // Invocations with such legacy ids are too old to exist here, so there is nothing to complete.
+  if (kind === "legacy") return accepted({ kind: "record-only" });
+  const { result } = command;
+  return accepted({ kind: "send-signal", targetId: invocationId, signal: index, result });
+}
+
+function badField(field: string, reason: string): CommandRefusal {
+  return { kind: "bad-field", reason: `BadFieldError("${field}": ${reason})` };
+}
+
+function resolveAttach(
+  command: Extract<WireCommand, { readonly kind: "attach-invocation" | "get-invocation-output" }>,
+  schema: SchemaView,
+  caller: CallingHandler,
+): ResolvedCommand {
+  const { kind, target, completionId } = command;
+  if (target.kind !== "invocation") {
+    const scope = scopeOfAttach(schema, target, caller.target.scope);
+    const targetId = invocationIdOf({ ...target, scope });
+    return accepted({ kind, targetId, completionId });
+  }
+  const parsed = parseInvocationId(target.invocationId);
+  if (parsed.ok) return accepted({ kind, targetId: parsed.value, completionId });
+  const reason = `invalid invocation id ${target.invocationId}: ${parsed.error}`;
+  return refused(precondition("RT0017", reason));
+}

@@ -1,0 +1,115 @@
+import { revealHeaders } from "#base/secret";
+import { urlPath } from "#base/url-path";
+import {
+  type DeploymentId,
+  type InvocationId,
+  type InvocationTarget,
+  traceHeadersOf,
+} from "#core/model/index";
+import { invocationContentType } from "#core/service-protocol/index";
+import { type ResolvedDeployment, revealUri } from "#runtime/schema/index";
+import { deploymentPath } from "../transport/deployment-target.ts";
+import type { OpenRequest } from "../transport/transport.ts";
+import type { RequestIdentity } from "./request-identity.ts";
+
+type HeaderField = readonly [name: string, value: string];
+
+interface CachedDeployment {
+  readonly deployment: ResolvedDeployment;
+  /** Headers by protocol version. The transport caches their encoding by the array's identity. */
+  readonly headers: Map<number, readonly HeaderField[]>;
+  /** Request paths by service, then by handler. */
+  readonly paths: Map<string, Map<string, string>>;
+}
+
+/** The parts of a request that differ from attempt to attempt. */
+export interface AttemptRequestInfo {
+  readonly deployment: ResolvedDeployment;
+  readonly version: number;
+  readonly invocationId: InvocationId;
+  readonly target: InvocationTarget;
+  readonly traceParent: string | undefined;
+}
+
+/** Deployments whose paths and headers are cached. Beyond this number, the cache is cleared. */
+const CACHED_DEPLOYMENTS_MAX = 1000;
+
+/** Builds the requests that start attempts. */
+export class DeploymentCalls {
+  readonly #clusterName: string;
+  readonly #identity: RequestIdentity | undefined;
+  readonly #cache = new Map<DeploymentId, CachedDeployment>();
+
+  constructor(clusterName: string, identity: RequestIdentity | undefined) {
+    this.#clusterName = clusterName;
+    this.#identity = identity;
+  }
+
+  /** Builds the request of one attempt. Throws `TransportError` if the URI cannot be used. */
+  requestOf(info: AttemptRequestInfo): OpenRequest {
+    const cached = this.#lookUp(info.deployment);
+    const { service, handler, key } = info.target;
+    const headers: HeaderField[] = [["x-restate-invocation-id", info.invocationId]];
+    if (key !== undefined) headers.push(["x-restate-service-key", encodeKey(key)]);
+    if (this.#identity !== undefined) {
+      headers.push(...this.#identity.headersFor(suffixOf(service, handler), key));
+    }
+    const { traceParent } = info;
+    if (traceParent !== undefined) headers.push(...traceHeadersOf(traceParent));
+    return {
+      method: "POST",
+      path: pathOf(cached, service, handler),
+      staticHeaders: this.#staticHeaders(cached, info.version),
+      headers,
+    };
+  }
+
+  #lookUp(deployment: ResolvedDeployment): CachedDeployment {
+    const cached = this.#cache.get(deployment.id);
+    // An update of a deployment creates a new object, so comparing identity detects it.
+    if (cached !== undefined && cached.deployment === deployment) return cached;
+    if (this.#cache.size >= CACHED_DEPLOYMENTS_MAX) this.#cache.clear();
+    const fresh: CachedDeployment = {
+      deployment,
+      headers: new Map(),
+      paths: new Map(),
+    };
+    this.#cache.set(deployment.id, fresh);
+    return fresh;
+  }
+
+  #staticHeaders(cached: CachedDeployment, version: number): readonly HeaderField[] {
+    const known = cached.headers.get(version);
+    if (known !== undefined) return known;
+    const contentType = invocationContentType(version);
+    const headers: readonly HeaderField[] = [
+      ["content-type", contentType],
+      ["accept", contentType],
+      ["x-restate-cluster-name", this.#clusterName],
+      ...revealHeaders(cached.deployment.additionalHeaders),
+    ];
+    cached.headers.set(version, headers);
+    return headers;
+  }
+}
+
+function pathOf(cached: CachedDeployment, service: string, handler: string): string {
+  let paths = cached.paths.get(service);
+  if (paths === undefined) {
+    paths = new Map();
+    cached.paths.set(service, paths);
+  }
+  const known = paths.get(handler);
+  if (known !== undefined) return known;
+  const path = deploymentPath(revealUri(cached.deployment), suffixOf(service, handler));
+  paths.set(handler, path);
+  return path;
+}
+
+function suffixOf(service: string, handler: string): string {
+  return urlPath`/invoke/${service}/${handler}`;
+}
+
+function encodeKey(key: string): string {
+  return encodeURIComponent(key.toWellFormed());
+}

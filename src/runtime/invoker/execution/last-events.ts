@@ -1,0 +1,60 @@
+/** Builds the final events and metric labels for an invocation that leaves the invoker. */
+import type { AttemptEvent, AttemptFailure, Future } from "#core/model/index";
+import type { RetryPolicy } from "#runtime/schema/index";
+import type { AttemptOutcome } from "../attempt/attempt.ts";
+import type { AttemptResult, FailureAction } from "../invoker-observer.ts";
+import { withoutAwaited } from "./earlier-races.ts";
+
+export function describeCrashes(ends: number): string {
+  return (
+    `the server ended ${ends} times while it read a message of this invocation; ` +
+    "resume it once the handler sends less, or the server has more memory"
+  );
+}
+
+/** Returns the event that pauses or fails an invocation whose retries are used up. */
+export function exhaustedEvent(
+  onMaxAttempts: RetryPolicy["onMaxAttempts"],
+  cause: AttemptFailure,
+): AttemptEvent {
+  return onMaxAttempts === "pause"
+    ? { kind: "pause", cause }
+    : { kind: "fail", failure: cause.failure };
+}
+
+/**
+ * Tells the limits that a final attempt never started. It precedes the closing event, which cannot
+ * carry that.
+ */
+export function refundEvent(cause: AttemptFailure): AttemptEvent {
+  return { kind: "fail-attempt", cause, limits: { freesSlots: false, neverStarted: true } };
+}
+
+type FinalOutcome = Exclude<AttemptOutcome, { readonly kind: "failed" }>;
+
+export function finalEventOf(outcome: FinalOutcome, races: Future | undefined): AttemptEvent {
+  switch (outcome.kind) {
+    case "suspended": {
+      const { future, recordEvent } = outcome;
+      const earlierRaces = withoutAwaited(races, future);
+      return { kind: "suspend", future, recordEvent, ...(earlierRaces && { earlierRaces }) };
+    }
+    case "ended":
+      return { kind: "end" };
+    case "paused":
+      return { kind: "pause", cause: outcome.cause };
+    case "failed-for-good":
+      return { kind: "fail", failure: outcome.failure };
+  }
+}
+
+export function attemptResultOf(outcome: FinalOutcome): AttemptResult {
+  if (outcome.kind === "ended") return "completed";
+  return outcome.kind === "suspended" ? "suspended" : "failed";
+}
+
+/** Returns undefined unless the attempt has failed. */
+export function failureActionOf({ kind }: FinalOutcome): FailureAction | undefined {
+  if (kind === "paused") return "pause";
+  return kind === "failed-for-good" ? "kill" : undefined;
+}

@@ -1,0 +1,156 @@
+/**
+ * Assigns an attempt to one of the two deployments of a running gradual release, and tracks its
+ * outcome.
+ */
+import {
+  type AttemptEvent,
+  COMMAND_TYPES,
+  type DeploymentId,
+  decodeOutput,
+  type InvocationId,
+  type InvocationResult,
+  isExclusive,
+  type ReleaseBlocker,
+  type ReleaseSide,
+  SINGLETON_MODES,
+} from "#core/model/index";
+import type { SchemaView } from "#runtime/schema/index";
+import { type Release, releaseNameOf } from "#runtime/schema/release";
+import {
+  drawSide,
+  inheritSide,
+  type ReleaseSplit,
+  type SideAssignment,
+} from "#runtime/schema/split";
+import type { AttemptInput } from "../invoker-contract.ts";
+import type { AttemptResult, FailureAction } from "../invoker-observer.ts";
+
+/**
+ * A node learns of a gradual release within this time, unless it is disconnected and leads no
+ * partition.
+ */
+const REGISTRY_LAG_MS = 60_000;
+
+export interface TrialInfo extends SideAssignment {
+  readonly release: Release;
+  /** The name of service and handler, such as `Cart/add`. */
+  readonly handler: string;
+  /** True for the first attempt of an invocation. */
+  readonly isFirst: boolean;
+  /** True if an earlier attempt failed, and the invocation has not suspended since. */
+  readonly isRetry: boolean;
+  /** The result that an earlier attempt has recorded. */
+  readonly output?: InvocationResult | undefined;
+  /** For a batch, the number of result items that each call gets. */
+  readonly parts?: readonly number[] | undefined;
+  /**
+   * The invocation that holds up other calls meanwhile: this one, or a caller that waits for it.
+   */
+  readonly blocker?: ReleaseBlocker | undefined;
+}
+
+export interface TrialFailure {
+  readonly next: FailureAction;
+  /** Start time of the first of the consecutive failed attempts. */
+  readonly sinceMs: number;
+}
+
+/** Tracks one attempt for a gradual release. Its methods are cheap and do not throw. */
+export interface Trial {
+  /**
+   * Restarts the timing once the request has a connection. The side with fewer calls waits for
+   * connections more often, which must not count against it.
+   */
+  timeFromNow(): void;
+  note(events: readonly AttemptEvent[]): void;
+  /** @param failure set if the attempt has failed */
+  end(result: AttemptResult | "abandoned", failure?: TrialFailure): void;
+}
+
+export interface Trials {
+  begin(info: TrialInfo): Trial | undefined;
+}
+
+/** The fields of `ActiveInvocation` that a gradual release needs. */
+interface TrialInvocation {
+  readonly invocationId: InvocationId;
+  readonly attemptCount: number;
+  readonly lastDeploymentId: DeploymentId | undefined;
+  readonly lastFailure: unknown;
+  trial: Trial | undefined;
+}
+
+export interface ReleaseAssignment {
+  /** The deployment that runs the attempt, unless the invocation is pinned. */
+  readonly deploymentId: DeploymentId;
+  /**
+   * The side for the calls that the attempt makes. Undefined if the release does not count the
+   * attempt.
+   */
+  readonly side?: ReleaseSide;
+}
+
+/** Chooses the side of an attempt, and begins its trial. */
+export function assignReleaseSide(
+  active: TrialInvocation,
+  input: AttemptInput,
+  split: ReleaseSplit,
+  trials: Trials | undefined,
+): ReleaseAssignment {
+  const { target, runningAtMs = 0, pinnedDeploymentId, entries } = input;
+  const { release, oldId } = split;
+  const [name, stored] = [releaseNameOf(release), givenSideOf(input)];
+  const given = stored?.release === name ? stored : undefined;
+  const placement = given
+    ? inheritSide(split, given)
+    : drawSide(split, active.invocationId, target, runningAtMs);
+  const { step, group } = placement;
+  // Keep the earlier deployment: this node may have made the first attempt before it learned of a
+  // new share.
+  const { lastDeploymentId: lastId } = active;
+  const deploymentId =
+    lastId === oldId || lastId === release.deploymentId ? lastId : placement.deploymentId;
+  // Only calls that the draw has placed are a fair sample.
+  if (step < 0 || (pinnedDeploymentId ?? deploymentId) !== placement.deploymentId)
+    return { deploymentId };
+  const handler = `${target.service}/${target.handler}`;
+  const blocks = blockedBy(input);
+  const blocker = blocks === undefined ? given?.blocker : { handler, blocks };
+  const output = entries.findLast(({ type }) => type === COMMAND_TYPES.output);
+  active.trial = trials?.begin({
+    ...placement,
+    release,
+    handler,
+    isFirst: active.attemptCount === 1 && entries.length === 1,
+    isRetry: active.lastFailure !== undefined,
+    output: output && decodeOutput(output.body),
+    parts: input.group?.parts,
+    blocker,
+  });
+  const isNew = placement.deploymentId === release.deploymentId;
+  return { deploymentId, side: { release: name, isNew, draw: { step, group }, blocker } };
+}
+
+/**
+ * Whether the caller's node may know of a gradual release that this node's registry still lacks.
+ */
+export function mayLackRelease(input: AttemptInput, schema: SchemaView, nowMs: number): boolean {
+  const side = givenSideOf(input);
+  if (side?.isNew !== true || nowMs > input.createdAtMs + REGISTRY_LAG_MS) return false;
+  const split = schema.splitOf?.(input.target.service, input.target.handler);
+  return split === undefined || releaseNameOf(split.release) !== side.release;
+}
+
+function givenSideOf({ invokedBy }: AttemptInput): ReleaseSide | undefined {
+  return invokedBy?.kind === "service" ? invokedBy.side : undefined;
+}
+
+/**
+ * Returns what an invocation blocks while it runs. A `replace` singleton blocks nothing, since the
+ * next call ends it.
+ */
+function blockedBy({ group, target }: AttemptInput): ReleaseBlocker["blocks"] | undefined {
+  if (group?.mode === "replace") return undefined;
+  if (SINGLETON_MODES.some((mode) => mode === group?.mode)) return "singleton";
+  return isExclusive(target) ? "key" : undefined;
+}

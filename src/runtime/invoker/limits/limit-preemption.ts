@@ -1,0 +1,94 @@
+import type { ActiveInvocation } from "../active-invocation.ts";
+import { type Deadline, type Deadlines, NOT_SCHEDULED } from "../deadlines.ts";
+import type { AttemptStream } from "../execution/attempt-stream.ts";
+import type { InvokerHost } from "../invoker-contract.ts";
+import type { IntrusiveQueue } from "../queues/intrusive-queue.ts";
+import { onlyWaits, PREEMPT_WAIT_MS_MIN } from "../queues/slot-preemption.ts";
+
+/** The longest poll interval. Polls slow down while all slot holders stay idle. */
+const POLL_MS_MAX = 1_000;
+
+/**
+ * Preempts handlers that hold a slot in a limit while they only wait. It reports them to their
+ * partitions, and asks those that the partitions choose to suspend. Otherwise a parent could wait
+ * forever for a child that needs its slot.
+ */
+export class LimitPreemption implements Deadline {
+  readonly #deadlines: Deadlines;
+  readonly #silent: IntrusiveQueue<AttemptStream>;
+  /**
+   * Invocations under a limit, until a poll finds their attempt over. The value is how long each
+   * had been idle when its partition was last queried about it.
+   */
+  readonly #holders = new Map<ActiveInvocation, number>();
+  /** Partitions with a query in flight. */
+  readonly #queried = new Set<InvokerHost>();
+  #pollMs = 0;
+
+  // Fields of `Deadline`, written by `Deadlines`.
+  dueMs = 0;
+  heapIndex = NOT_SCHEDULED;
+
+  constructor(deadlines: Deadlines, silent: IntrusiveQueue<AttemptStream>) {
+    this.#deadlines = deadlines;
+    this.#silent = silent;
+  }
+
+  /** Must be called for each attempt under a limit. */
+  watch(active: ActiveInvocation): void {
+    this.#holders.set(active, 0);
+    if (this.heapIndex === NOT_SCHEDULED || this.#pollMs > PREEMPT_WAIT_MS_MIN)
+      this.#pollIn(PREEMPT_WAIT_MS_MIN);
+  }
+
+  /** Called by `Deadlines`. */
+  fire(): void {
+    const waiting: ActiveInvocation[] = [];
+    let pollMs = POLL_MS_MAX;
+    for (const [active, idleAtQueryMs] of this.#holders) {
+      if (!active.holdsSlot) {
+        this.#holders.delete(active);
+        continue;
+      }
+      const silentMs = active.stream?.silentMs ?? 0;
+      pollMs = Math.min(pollMs, silentMs / 2);
+      if (!isDue(silentMs, idleAtQueryMs) || this.#queried.has(active.host)) continue;
+      if (!this.#canSuspend(active)) continue;
+      this.#holders.set(active, silentMs);
+      waiting.push(active);
+    }
+    if (this.#holders.size > 0) this.#pollIn(Math.max(PREEMPT_WAIT_MS_MIN, pollMs));
+    for (const [host, invocations] of Map.groupBy(waiting, ({ host }) => host)) {
+      void this.#preempt(host, invocations);
+    }
+  }
+
+  #pollIn(delayMs: number): void {
+    this.#pollMs = delayMs;
+    this.#deadlines.schedule(this, delayMs);
+  }
+
+  #canSuspend({ stream }: ActiveInvocation): boolean {
+    return stream?.line === this.#silent && onlyWaits(stream);
+  }
+
+  async #preempt(host: InvokerHost, invocations: readonly ActiveInvocation[]): Promise<void> {
+    this.#queried.add(host);
+    const wanted = await host.findInTheWay(invocations.map(({ invocationId }) => invocationId));
+    this.#queried.delete(host);
+    for (const active of invocations) {
+      if (!wanted.has(active.invocationId) || !this.#canSuspend(active)) continue;
+      this.#holders.delete(active);
+      active.stream?.askToSuspend();
+    }
+  }
+}
+
+/**
+ * Returns true if a holder is due for another query. Each holder backs off individually, since new
+ * holders keep the polls frequent.
+ */
+function isDue(silentMs: number, idleAtQueryMs: number): boolean {
+  const pauseMs = Math.min(idleAtQueryMs / 2, POLL_MS_MAX - PREEMPT_WAIT_MS_MIN);
+  return silentMs < idleAtQueryMs || silentMs - idleAtQueryMs >= pauseMs;
+}

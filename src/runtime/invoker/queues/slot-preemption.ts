@@ -1,0 +1,136 @@
+import { type Deadline, type Deadlines, NOT_SCHEDULED } from "../deadlines.ts";
+import type { AttemptStream } from "../execution/attempt-stream.ts";
+import type { Transport } from "../transport/transport.ts";
+import { IntrusiveQueue } from "./intrusive-queue.ts";
+import type { SlotQuota } from "./slot-quota.ts";
+
+/** One in this many slots is kept free, as long as some handlers only wait. */
+const RESERVE_SHARE = 8;
+/** Poll interval while slots are scarce. A suspension takes a few milliseconds. */
+const POLL_INTERVAL_MS = 50;
+/** Polls for which streams may queue without preemption while a connection is being opened. */
+const CONNECTING_POLLS_MAX = 4;
+/**
+ * Polls for which streams may queue while connections have free slots, and the deployment is just
+ * slow.
+ */
+const FREE_SLOTS_POLLS_MAX = 40;
+/** Polls for which streams must have queued before handlers under a limit are preempted. */
+const LIMITED_POLLS_MIN = 100;
+/** The shortest wait that is preempted. A shorter wait may end before the handler has suspended. */
+export const PREEMPT_WAIT_MS_MIN = 100;
+/** Idle time after which a handler counts as waiting, even if it does not report that. */
+const SILENCE_MS_MIN = 2000;
+/** Time after which a handler that was asked to suspend is no longer expected to. */
+const ANSWER_MS_MAX = 1000;
+
+/** Whether a handler that is not in a step appears to do nothing but wait. */
+export function onlyWaits({ isAwaiting, silentMs }: AttemptStream): boolean {
+  return silentMs >= (isAwaiting ? PREEMPT_WAIT_MS_MIN : SILENCE_MS_MIN);
+}
+
+/**
+ * Keeps slots free by asking handlers that only wait to suspend, the longest waiting first.
+ *
+ * A waiting handler keeps its slot and its stream only as long as no other handler needs them. A
+ * suspended handler replays its journal when it has something to do.
+ *
+ * Handlers under a limit are preempted last, and never just to refill the reserve, since each would
+ * pass its slot in the limit to yet another call.
+ */
+export class SlotPreemption implements Deadline {
+  readonly #quota: SlotQuota;
+  readonly #deadlines: Deadlines;
+  readonly #silent: IntrusiveQueue<AttemptStream>;
+  readonly #reserveCount: number;
+  /** Handlers that were asked to suspend and have not done so yet, oldest request first. */
+  readonly #suspending = new IntrusiveQueue<AttemptStream>();
+  /** Transports whose streams may be queued, each with the number of polls that found a queue. */
+  readonly #transports = new Map<Transport, number>();
+
+  // Fields of `Deadline`, written by `Deadlines`.
+  dueMs = 0;
+  heapIndex = NOT_SCHEDULED;
+
+  constructor(parts: {
+    readonly quota: SlotQuota;
+    readonly deadlines: Deadlines;
+    readonly silent: IntrusiveQueue<AttemptStream>;
+    readonly slotCount: number;
+  }) {
+    this.#quota = parts.quota;
+    this.#deadlines = parts.deadlines;
+    this.#silent = parts.silent;
+    this.#reserveCount = Math.floor(parts.slotCount / RESERVE_SHARE);
+  }
+
+  /** Must be called after an invocation has requested a slot. */
+  onAcquired(): void {
+    if (this.heapIndex === NOT_SCHEDULED && this.#missingSlots() > 0) this.#poll();
+  }
+
+  /** Must be called after a stream was opened. */
+  onOpened(transport: Transport): void {
+    if (!this.#transports.has(transport)) this.#transports.set(transport, 0);
+    if (this.heapIndex === NOT_SCHEDULED) this.#deadlines.schedule(this, POLL_INTERVAL_MS);
+  }
+
+  /** Called by `Deadlines`. */
+  fire(): void {
+    this.#poll();
+  }
+
+  #poll(): void {
+    this.#forgetUnwilling();
+    this.#preempt(this.#missingSlots(), (stream) => !stream.isLimited);
+    this.#preempt(this.#quota.waitingCount, () => true);
+    for (const [transport, polls] of this.#transports) {
+      const { streamsQueued, connecting, hasFreeSlots } = transport.stats();
+      if (streamsQueued === 0) {
+        this.#transports.delete(transport);
+        continue;
+      }
+      this.#transports.set(transport, polls + 1);
+      // If another connection opens soon, no invocation has to suspend.
+      if (connecting > 0 && polls < CONNECTING_POLLS_MAX) continue;
+      if (hasFreeSlots === true && polls < FREE_SLOTS_POLLS_MAX) continue;
+      this.#preempt(streamsQueued, (stream) => stream.transport === transport && !stream.isLimited);
+      if (polls < LIMITED_POLLS_MIN) continue;
+      this.#preempt(streamsQueued, (stream) => stream.transport === transport);
+    }
+    if (this.#missingSlots() > 0 || this.#transports.size > 0) {
+      this.#deadlines.schedule(this, POLL_INTERVAL_MS);
+    }
+  }
+
+  #missingSlots(): number {
+    const { waitingCount, freeCount } = this.#quota;
+    return Math.max(0, waitingCount + this.#reserveCount - freeCount);
+  }
+
+  /** Asks handlers to suspend until `count` of them are about to. */
+  #preempt(count: number, selects: (stream: AttemptStream) => boolean): void {
+    let left = count - this.#suspending.count;
+    let stream = this.#silent.first;
+    while (left > 0 && stream !== undefined && stream.silentMs >= PREEMPT_WAIT_MS_MIN) {
+      const next = stream.behind;
+      if (selects(stream) && onlyWaits(stream)) {
+        stream.askToSuspend();
+        this.#suspending.join(stream);
+        left--;
+      }
+      stream = next;
+    }
+  }
+
+  #forgetUnwilling(): void {
+    for (
+      let stream = this.#suspending.first;
+      stream !== undefined;
+      stream = this.#suspending.first
+    ) {
+      if (stream.silentMs < ANSWER_MS_MAX) return;
+      this.#suspending.remove(stream);
+    }
+  }
+}

@@ -1,0 +1,193 @@
+import { IntrusiveQueue, type IntrusiveQueueItem } from "./intrusive-queue.ts";
+
+/** An invocation that waits for a slot. */
+export interface SlotWaiter extends IntrusiveQueueItem<SlotWaiter> {
+  readonly service: string;
+  readonly partitionId: number;
+  /** Called when the slot is granted. The callee must eventually call `release`, exactly once. */
+  start(): void;
+}
+
+/**
+ * A service may take another slot while it holds fewer than this multiple of the free slots. That
+ * leaves a 64th of the slots to other services. Small limits are used to the last slot.
+ */
+const FREE_SLOT_MULTIPLE = 63;
+
+/** The slots that one service holds, and its queues. */
+interface Share {
+  readonly service: string;
+  usedCount: number;
+  waitingCount: number;
+  /** True while the service is in `#turns`. */
+  hasTurn: boolean;
+  /** One queue per partition with waiting invocations, in round-robin order. */
+  readonly lines: IntrusiveQueue<SlotWaiter>[];
+  readonly byPartition: Map<number, IntrusiveQueue<SlotWaiter>>;
+}
+
+/**
+ * Hands out the slots for concurrent attempts on a node.
+ *
+ * When slots run out, invocations queue. Services are served round-robin, and so are partitions
+ * within a service, so a long queue starves no other. `StoredQueues` bounds the queues.
+ */
+export class SlotQuota {
+  readonly #slotCount: number;
+  readonly #slotsMaxOf: (service: string) => number | undefined;
+  /** Grows with the names of services that ever ran here, which the registry bounds. */
+  readonly #shares = new Map<string, Share>();
+  /** Services with waiting invocations, in round-robin order. */
+  #turns: Share[] = [];
+  #usedCount = 0;
+  #waitingCount = 0;
+  #isHandingOut = false;
+
+  /** @param slotsMaxOf returns the maximum of slots for a service, if the service sets one */
+  constructor(
+    slotCount: number,
+    slotsMaxOf: (service: string) => number | undefined = () => undefined,
+  ) {
+    this.#slotsMaxOf = slotsMaxOf;
+    this.#slotCount = slotCount;
+  }
+
+  get freeCount(): number {
+    return this.#slotCount - this.#usedCount;
+  }
+
+  /**
+   * Number of waiting invocations, except those at their service's maximum: more slots would not
+   * help them.
+   */
+  get waitingCount(): number {
+    let count = this.#waitingCount;
+    for (const share of this.#turns) {
+      if (this.#isAtLimit(share)) count -= share.waitingCount;
+    }
+    return count;
+  }
+
+  waitingOf(service: string): number {
+    return this.#waitingCount === 0 ? 0 : (this.#shares.get(service)?.waitingCount ?? 0);
+  }
+
+  /** Starts `waiting` immediately if a slot is available to it, and otherwise queues it. */
+  acquire(waiting: SlotWaiter): void {
+    const share = this.#shareOf(waiting.service);
+    if (this.#waitingCount > 0 || this.#isHandingOut || !this.#mayStart(share)) {
+      this.#enqueue(share, waiting);
+      this.#handOut();
+      return;
+    }
+    this.#isHandingOut = true;
+    this.#start(share, waiting);
+    this.#isHandingOut = false;
+    if (this.#waitingCount > 0) this.#handOut();
+  }
+
+  /** Frees a slot of a service. */
+  release(service: string): void {
+    this.#shareOf(service).usedCount--;
+    this.#usedCount--;
+    if (this.#waitingCount > 0) this.#handOut();
+  }
+
+  /** Cancels a queued request for a slot. */
+  abandon(waiting: SlotWaiter): void {
+    if (waiting.line === undefined) return;
+    waiting.line.remove(waiting);
+    this.#shareOf(waiting.service).waitingCount--;
+    this.#waitingCount--;
+  }
+
+  #shareOf(service: string): Share {
+    let share = this.#shares.get(service);
+    if (share === undefined) {
+      share = {
+        service,
+        usedCount: 0,
+        waitingCount: 0,
+        hasTurn: false,
+        lines: [],
+        byPartition: new Map(),
+      };
+      this.#shares.set(service, share);
+    }
+    return share;
+  }
+
+  #isAtLimit({ service, usedCount }: Share): boolean {
+    return usedCount >= (this.#slotsMaxOf(service) ?? Number.POSITIVE_INFINITY);
+  }
+
+  #mayStart(share: Share): boolean {
+    const free = this.freeCount;
+    if (free <= 0 || this.#isAtLimit(share)) return false;
+    return this.#shares.size === 1 || share.usedCount < FREE_SLOT_MULTIPLE * free;
+  }
+
+  #start(share: Share, waiting: SlotWaiter): void {
+    share.usedCount++;
+    this.#usedCount++;
+    waiting.start();
+  }
+
+  #enqueue(share: Share, waiting: SlotWaiter): void {
+    const { partitionId } = waiting;
+    let line = share.byPartition.get(partitionId);
+    if (line === undefined) {
+      line = new IntrusiveQueue();
+      share.byPartition.set(partitionId, line);
+    }
+    if (line.count === 0 && !share.lines.includes(line)) share.lines.push(line);
+    this.#giveTurn(share);
+    line.join(waiting);
+    share.waitingCount++;
+    this.#waitingCount++;
+  }
+
+  #giveTurn(share: Share): void {
+    if (share.hasTurn) return;
+    share.hasTurn = true;
+    this.#turns.push(share);
+  }
+
+  /**
+   * Grants free slots in a loop, not recursively, since an attempt may fail and free its slot
+   * synchronously.
+   */
+  #handOut(): void {
+    if (this.#isHandingOut) return;
+    this.#isHandingOut = true;
+    let refusals = 0;
+    while (this.#waitingCount > 0 && this.freeCount > 0 && refusals < this.#turns.length) {
+      const share = this.#turns.shift() as Share;
+      share.hasTurn = false;
+      const waiting = this.#mayStart(share) ? nextOf(share) : undefined;
+      if (share.lines.length > 0) this.#giveTurn(share);
+      if (waiting === undefined) {
+        refusals++;
+        continue;
+      }
+      refusals = 0;
+      share.waitingCount--;
+      this.#waitingCount--;
+      this.#start(share, waiting);
+    }
+    this.#isHandingOut = false;
+  }
+}
+
+/** Dequeues a service's next invocation, round-robin over its partitions. */
+function nextOf(share: Share): SlotWaiter | undefined {
+  for (let line = share.lines.shift(); line !== undefined; line = share.lines.shift()) {
+    const waiting = line.first;
+    // All invocations in this queue were removed.
+    if (waiting === undefined) continue;
+    line.remove(waiting);
+    if (line.count > 0) share.lines.push(line);
+    return waiting;
+  }
+  return undefined;
+}

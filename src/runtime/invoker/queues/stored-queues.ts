@@ -1,0 +1,110 @@
+import type { InvocationHandover, InvokerHost } from "../invoker-contract.ts";
+
+/** The fields that decide on which deployment an invocation runs. */
+export type InvocationDestination = Pick<InvocationHandover, "target" | "pinnedId">;
+
+/** The invocations of one handler and pinned deployment that stay in a partition's store. */
+export interface StoredQueue extends InvocationDestination {
+  /** Number of invocations. It includes those that ended in the store, until the next pass ends. */
+  count: number;
+  /** Invocations that were left in the store since the current pass began. */
+  leftInPass: number;
+  /** Passes that must complete, even without free capacity, before `count` is correct again. */
+  passesToRecount: number;
+}
+
+/**
+ * Bounds the memory for invocations that wait for a slot or for an unreachable deployment. Beyond
+ * the bound, the invoker only counts them. Their partition has them stored as running, and its
+ * leader hands them over again in passes over that table.
+ */
+export class StoredQueues {
+  readonly #waitingMax: number;
+  readonly #countWaiting: (destination: InvocationDestination) => number;
+  readonly #hosts = new Map<InvokerHost, Map<string, StoredQueue>>();
+
+  /**
+   * @param countWaiting counts the invocations in memory that are queued for the same destination
+   */
+  constructor(waitingMax: number, countWaiting: (destination: InvocationDestination) => number) {
+    this.#waitingMax = waitingMax;
+    this.#countWaiting = countWaiting;
+  }
+
+  get count(): number {
+    return this.all().reduce((sum, queue) => sum + queue.count, 0);
+  }
+
+  all(): StoredQueue[] {
+    return [...this.#hosts.values()].flatMap((queues) => [...queues.values()]);
+  }
+
+  /** Returns true if the invocation is to stay in the store for now. */
+  keeps(host: InvokerHost, handover: InvocationHandover): boolean {
+    const queue = this.#hosts.get(host)?.get(keyOf(handover));
+    const isCounted = queue !== undefined && handover.isFromPass === true;
+    // New invocations get only half of the capacity, or they would starve the stored ones.
+    const capacity = queue === undefined || isCounted ? this.#waitingMax : this.#waitingMax / 2;
+    // Always accept these: only an attempt frees a limit's slots, for which other services may
+    // wait.
+    const isLimited = handover.grant !== undefined || handover.mustAsk === true;
+    if (isLimited || this.#countWaiting(handover) < capacity) {
+      if (isCounted && queue.count > 0) queue.count--;
+      return false;
+    }
+    const kept = queue ?? this.#add(host, handover);
+    kept.leftInPass++;
+    if (!isCounted) kept.count++;
+    return true;
+  }
+
+  /**
+   * Requests a recount of all queues. That takes two passes, since the current one is partly done.
+   */
+  recount(): void {
+    for (const queue of this.all()) queue.passesToRecount = 2;
+  }
+
+  /** Whether a pass should continue, because the invoker has capacity or needs a recount. */
+  wantsMore(host: InvokerHost): boolean {
+    const wants = (queue: StoredQueue) =>
+      queue.passesToRecount > 0 || this.#countWaiting(queue) < this.#waitingMax;
+    return this.#hosts.get(host)?.values().some(wants) === true;
+  }
+
+  beginPass(host: InvokerHost): void {
+    for (const queue of this.#hosts.get(host)?.values() ?? []) queue.leftInPass = 0;
+  }
+
+  /**
+   * Notes that each invocation that was stored at `beginPass` has been handed over again.
+   *
+   * @returns true if another pass is needed
+   */
+  endPass(host: InvokerHost): boolean {
+    const queues = this.#hosts.get(host);
+    for (const [key, queue] of queues ?? []) {
+      queue.count = Math.min(queue.count, queue.leftInPass);
+      if (queue.passesToRecount > 0) queue.passesToRecount--;
+      if (queue.leftInPass === 0) queues?.delete(key);
+    }
+    if (queues?.size === 0) this.forget(host);
+    return this.#hosts.has(host);
+  }
+
+  forget(host: InvokerHost): void {
+    this.#hosts.delete(host);
+  }
+
+  #add(host: InvokerHost, { target, pinnedId }: InvocationDestination): StoredQueue {
+    const queue = { target, pinnedId, count: 0, leftInPass: 0, passesToRecount: 0 };
+    const known = this.#hosts.get(host);
+    this.#hosts.set(host, (known ?? new Map<string, StoredQueue>()).set(keyOf(queue), queue));
+    if (known === undefined) host.onLeftInStore?.();
+    return queue;
+  }
+}
+
+function keyOf({ target, pinnedId }: InvocationDestination): string {
+  return `${target.service}/${target.handler} ${pinnedId}`;
+}

@@ -1,0 +1,297 @@
+import type { ChurningMap } from "#base/churning-map";
+import type { DeploymentId, InvocationId } from "#core/model/index";
+import type { ActiveInvocation, ActiveInvocationDriver } from "../active-invocation.ts";
+import type { Deadlines } from "../deadlines.ts";
+import type { InvokerOptions } from "../invoker-options.ts";
+import { FREES_SLOTS_MS } from "../limits/invocation-limits.ts";
+import type { TrackedAttempt } from "../node-invoker.ts";
+import { latestDeploymentOf } from "../queues/deployment-work.ts";
+import { IntrusiveQueue } from "../queues/intrusive-queue.ts";
+import type { SlotWaiter } from "../queues/slot-quota.ts";
+import type { InvocationDestination } from "../queues/stored-queues.ts";
+import { ParkedInvocations, type RetryState } from "./parked-invocations.ts";
+import { LATE_MS_MAX } from "./retry-backlog.ts";
+import { decideRetry } from "./retry-policy.ts";
+
+/** Below this many waiting invocations, each sends its own retries, which costs little. */
+const LARGE_OUTAGE_MIN = 100;
+/** Time for which one failure also counts for the retries of other invocations. */
+const SHARED_MS = 2_000;
+/** Each service still sends one retry per this interval, to probe whether it is back. */
+const PROBE_MS = 100;
+/** A deployment counts as down when its proxy has returned only errors for this long. */
+const GATEWAY_DOWN_MS = 5_000;
+/** Gateway errors further apart than this, more than usual retries, belong to different outages. */
+const GATEWAY_GAP_MS = 120_000;
+/** Maximum of invocations of one deployment that were started early and have no response yet. */
+const STARTED_MAX = 128;
+
+interface Outage {
+  /** The invocations that back off and are not parked. None of them is queued in `SlotQuota`. */
+  readonly waiting: IntrusiveQueue<SlotWaiter>;
+  /** Monotonic time at which an attempt last found the deployment down. */
+  failedAtMs: number;
+  /** Start time of the latest attempt that is known to have reached the deployment. */
+  reachedAtMs: number;
+  /** The invocation whose retry was last sent as a probe. */
+  probe: ActiveInvocation | undefined;
+  /** Failures and probes are tracked per service, since a proxy may fail for only one service. */
+  readonly services: Map<string, { failedAtMs: number; probedAtMs: number }>;
+  isLarge: boolean;
+  startedCount: number;
+}
+
+export interface OutagesOptions {
+  readonly options: InvokerOptions;
+  readonly deadlines: Deadlines;
+  readonly driver: ActiveInvocationDriver;
+  /** The invoker's invocations, without the parked ones. */
+  readonly invocations: ChurningMap<InvocationId, ActiveInvocation>;
+  readonly unparkedMax: number;
+  retry(active: ActiveInvocation): void;
+}
+
+/**
+ * Treats a deployment that is down as one fault, however many invocations wait for it.
+ *
+ * A retry that is due just after another retry of its service has failed counts as failed too,
+ * without a request or a log record. When the deployment responds again, each response starts
+ * further invocations early. Beyond `unparkedMax`, waiting invocations are parked as table rows.
+ */
+export class Outages {
+  readonly parked: ParkedInvocations;
+  readonly #parts: OutagesOptions;
+  readonly #outages = new Map<DeploymentId | undefined, Outage>();
+  readonly #started = new Map<ActiveInvocation, Outage>();
+  /** Monotonic times of the first and last gateway error since each deployment's last response. */
+  readonly #gatewayErrors = new Map<DeploymentId | undefined, [firstMs: number, lastMs: number]>();
+
+  constructor(parts: OutagesOptions) {
+    this.#parts = parts;
+    this.parked = new ParkedInvocations({
+      driver: parts.driver,
+      clock: parts.options.clock,
+      deadlines: parts.deadlines,
+      shareFailure: (retries) => this.#shareFailure(retries),
+      onUnparked: (active) => {
+        parts.invocations.set(active.invocationId, active);
+        this.#outages.get(active.lastDeploymentId)?.waiting.join(active);
+      },
+      retry: (active) => this.#retryDue(active),
+    });
+  }
+
+  /** Adds an invocation that starts to back off because its attempt found the deployment down. */
+  add(active: ActiveInvocation, failedAtMs: number): void {
+    const known = this.#outages.get(active.lastDeploymentId);
+    const outage = known ?? {
+      waiting: new IntrusiveQueue<SlotWaiter>(),
+      failedAtMs,
+      reachedAtMs: Number.NEGATIVE_INFINITY,
+      probe: undefined,
+      services: new Map(),
+      isLarge: false,
+      startedCount: 0,
+    };
+    if (known === undefined) this.#outages.set(active.lastDeploymentId, outage);
+    outage.waiting.join(active);
+    outage.failedAtMs = Math.max(outage.failedAtMs, failedAtMs);
+    const service = outage.services.get(active.service) ?? { failedAtMs, probedAtMs: 0 };
+    service.failedAtMs = Math.max(service.failedAtMs, failedAtMs);
+    outage.services.set(active.service, service);
+    outage.isLarge ||= outage.waiting.count >= Math.min(LARGE_OUTAGE_MIN, this.#parts.unparkedMax);
+  }
+
+  /** Parks an invocation that backs off, if enough others wait for its deployment. */
+  offerToPark(active: ActiveInvocation): void {
+    const { options, deadlines, invocations, unparkedMax } = this.#parts;
+    const waiting = this.#outages.get(active.lastDeploymentId)?.waiting;
+    if (waiting === undefined || active.line !== waiting || waiting.count <= unparkedMax) return;
+    // A row does not count reports; the invocation is offered again when they are applied.
+    if (options.countsAppliedReports === true && active.unappliedReports > 0) return;
+    this.parked.park(active, Math.max(0, active.dueMs - options.clock.monotonicMs()));
+    waiting.remove(active);
+    deadlines.cancel(active);
+    invocations.delete(active.invocationId);
+    // The row replaces this object, which a deadline that is already due must not start.
+    active.end();
+  }
+
+  /** Counts the parked invocations that have the same service and deployment. */
+  parkedFor({ target: { service, handler }, pinnedId }: InvocationDestination): number {
+    if (this.parked.size === 0) return 0;
+    const schema = this.#parts.options.schema();
+    // In a gradual release, an unpinned invocation may go to the healthy side.
+    if (pinnedId === undefined && schema.splitOf?.(service, handler) !== undefined) return 0;
+    return this.parked.countOf(pinnedId ?? latestDeploymentOf(schema, service, handler), service);
+  }
+
+  /** Makes a parked invocation active again. Returns undefined if it is not parked. */
+  wake(id: InvocationId): ActiveInvocation | undefined {
+    const active = this.parked.unpark(id);
+    if (active === undefined) return undefined;
+    const { deadlines, options } = this.#parts;
+    deadlines.schedule(active, Math.max(0, (active.nextRetryAtMs ?? 0) - options.clock.nowMs()));
+    return active;
+  }
+
+  /** Lists the given invocations and the currently parked ones, of one partition or of all. */
+  listWithParked(invocations: ActiveInvocation[], partitionId?: number): Iterable<TrackedAttempt> {
+    const selects = (each: { readonly partitionId: number }) =>
+      partitionId === undefined || each.partitionId === partitionId;
+    return this.#list(invocations.filter(selects), this.parked.idsOf(selects));
+  }
+
+  *#list(
+    invocations: ActiveInvocation[],
+    parkedIds: Iterable<InvocationId>,
+  ): Iterable<TrackedAttempt> {
+    yield* invocations;
+    for (const id of parkedIds) {
+      const attempt = this.#parts.invocations.get(id) ?? this.parked.copyOf(id);
+      if (attempt !== undefined) yield attempt;
+    }
+  }
+
+  /** Called when an invocation stops backing off, or its attempt ends. */
+  remove(active: ActiveInvocation): void {
+    const startedBy = this.#started.size > 0 ? this.#started.get(active) : undefined;
+    if (startedBy !== undefined) {
+      startedBy.startedCount--;
+      this.#started.delete(active);
+    }
+    if (this.#outages.size === 0) return;
+    const waiting = this.#outages.get(active.lastDeploymentId)?.waiting;
+    if (waiting === undefined || active.line !== waiting) return;
+    waiting.remove(active);
+    if (waiting.count > 0 || this.parked.hasAny(active.lastDeploymentId)) return;
+    this.#outages.delete(active.lastDeploymentId);
+  }
+
+  /** Starts an invocation's due retry, or counts the retry as failed without sending it. */
+  onRetryDue(active: ActiveInvocation): void {
+    const waits = active.line !== undefined;
+    const delayMs = waits ? this.#shareFailure(active) : undefined;
+    if (delayMs === undefined) {
+      this.#retryDue(active);
+      return;
+    }
+    this.#parts.deadlines.schedule(active, delayMs);
+    this.offerToPark(active);
+  }
+
+  #retryDue(active: ActiveInvocation): void {
+    const outage = this.#outages.get(active.lastDeploymentId);
+    if (outage !== undefined && outage.probe === undefined) outage.probe = active;
+    this.remove(active);
+    this.#parts.retry(active);
+  }
+
+  /**
+   * Counts a due retry as failed if other retries have just failed. The last attempt that a policy
+   * allows is always sent, so no invocation is paused or killed for the failure of another.
+   * @returns the delay of the next retry, or undefined if this retry must be sent
+   */
+  #shareFailure(active: RetryState): number | undefined {
+    const { clock, random, schema, observer } = this.#parts.options;
+    const outage = this.#outages.get(active.lastDeploymentId);
+    const service = outage?.services.get(active.service);
+    if (outage?.isLarge !== true || service === undefined) return undefined;
+    // A proxy's error may concern only one call, so the first retry is always sent.
+    if (active.attemptCount === 1 && this.#gatewayErrors.has(active.lastDeploymentId)) {
+      return undefined;
+    }
+    // The probe's response head is enough, since its handler may work long before its first
+    // message.
+    if (outage.probe?.stream?.hasHead === true) this.noteReached(outage.probe);
+    if (outage.reachedAtMs >= outage.failedAtMs) return undefined;
+    const nowMs = clock.monotonicMs();
+    // After a registration, the invocation may have another deployment or policy.
+    if (nowMs - service.failedAtMs >= SHARED_MS || active.schemaVersion !== schema().version) {
+      return undefined;
+    }
+    if (nowMs - service.probedAtMs >= PROBE_MS) {
+      // The retry that starts next becomes the new probe.
+      outage.probe = undefined;
+      service.probedAtMs = nowMs;
+      return undefined;
+    }
+    const attemptCount = active.attemptCount + 1;
+    const failed = { budgetUsed: active.budgetUsed, requestedDelayMs: undefined, attemptCount };
+    const decision = decideRetry(active.retryPolicy, failed, random);
+    if (decision.kind === "exhausted") return undefined;
+    // This retry must be sent, since only a recorded failure frees slots in a limit.
+    if (active.keepsLimitSlots && decision.delayMs >= FREES_SLOTS_MS) return undefined;
+    active.attemptCount = attemptCount;
+    active.budgetUsed++;
+    active.failuresSinceEntry++;
+    const delayMs = Math.ceil(decision.delayMs);
+    // Date the retry back to its due time, or timer delays would add up.
+    const wallMs = clock.nowMs();
+    const overdueMs = Math.max(0, wallMs - (active.nextRetryAtMs ?? 0));
+    const lateMs = Math.floor(Math.min(overdueMs, LATE_MS_MAX, delayMs / 8));
+    active.lastStartAtMs = wallMs - lateMs;
+    active.nextRetryAtMs = active.lastStartAtMs + delayMs;
+    observer?.onFailureShared?.(active.partitionId);
+    return delayMs - lateMs;
+  }
+
+  /**
+   * Records a 502 or 503 from a proxy. While other attempts get through, the deployment is
+   * overloaded or fails only for some calls, and each invocation must send its own retries.
+   */
+  noteGatewayError(active: ActiveInvocation, mayShare: boolean): void {
+    const nowMs = this.#parts.options.clock.monotonicMs();
+    const [firstMs, lastMs] = this.#gatewayErrors.get(active.lastDeploymentId) ?? [nowMs, nowMs];
+    const sinceMs = nowMs - lastMs < GATEWAY_GAP_MS ? firstMs : nowMs;
+    this.#gatewayErrors.set(active.lastDeploymentId, [sinceMs, nowMs]);
+    if (mayShare && nowMs - sinceMs >= GATEWAY_DOWN_MS) active.unreachableAtMs = nowMs;
+  }
+
+  /** Ends the series of gateway errors at this invocation's deployment. */
+  noteResponse(id: InvocationId): void {
+    if (this.#gatewayErrors.size === 0) return;
+    this.#gatewayErrors.delete(this.#parts.invocations.get(id)?.lastDeploymentId);
+  }
+
+  /** Records that an attempt got a response, so that earlier failures are no longer shared. */
+  noteReached(active: ActiveInvocation): void {
+    const outage = this.#outages.get(active.lastDeploymentId);
+    if (outage !== undefined) outage.reachedAtMs = Math.max(outage.reachedAtMs, active.startedAtMs);
+  }
+
+  /**
+   * Called when the deployment has sent messages for an attempt. After a large outage, this starts
+   * waiting invocations early.
+   */
+  noteAnswer(active: ActiveInvocation): void {
+    this.remove(active);
+    if (this.#gatewayErrors.size > 0) this.#gatewayErrors.delete(active.lastDeploymentId);
+    if (this.#outages.size === 0) return;
+    const deploymentId = active.lastDeploymentId;
+    const outage = this.#outages.get(deploymentId);
+    // Ignore attempts from before the failure: a stopping deployment still responds on open
+    // connections.
+    if (outage?.isLarge !== true || active.startedAtMs < outage.failedAtMs) return;
+    this.noteReached(active);
+    while (outage.startedCount < STARTED_MAX) {
+      const first = outage.waiting.first as ActiveInvocation | undefined;
+      const next = first ? { active: first, isDue: false } : this.parked.unparkNext(deploymentId);
+      if (next === undefined) return;
+      this.#start(outage, next.active, next.isDue);
+    }
+  }
+
+  #start(outage: Outage, active: ActiveInvocation, isDue: boolean): void {
+    this.remove(active);
+    this.#started.set(active, outage);
+    outage.startedCount++;
+    if (!isDue) {
+      // An early attempt is an extra one, so the policy's retries keep their times.
+      active.skippedRetryAtMs = active.nextRetryAtMs;
+      active.budgetUsed--;
+      active.failuresSinceEntry--;
+    }
+    this.#parts.retry(active);
+  }
+}

@@ -1,0 +1,153 @@
+import type { Clock } from "#base/clock";
+import type { ActiveInvocation } from "../active-invocation.ts";
+import { type Deadline, type Deadlines, NOT_SCHEDULED } from "../deadlines.ts";
+import type { ParkedRow, ParkedRows } from "./parked-rows.ts";
+
+/** Retry times are rounded up to share timers, by at most a 16th of the delay and at most this. */
+export const LATE_MS_MAX = 64;
+/** Maximum of started retries that the deployment has not taken yet (see `isTaken`). */
+const UNTAKEN_MAX = 512;
+/** Interval between two checks of which retries the deployment has taken. */
+const CHECK_INTERVAL_MS = 50;
+/** A request counts as taken after this time, since some deployments respond only at the end. */
+const TAKEN_MS = 250;
+/** Maximum of retries without a response. More would only slow a deployment that is behind. */
+const UNANSWERED_MAX = 1_024;
+/**
+ * After this time a request no longer counts against `UNANSWERED_MAX`: its handler is just slow.
+ */
+const LONG_MS = 60_000;
+/** Due retries that are processed before yielding to the event loop. */
+const RETRIES_PER_TICK_MAX = 10_000;
+
+export interface RetryBacklogOptions {
+  readonly rows: ParkedRows<unknown>;
+  readonly clock: Clock;
+  readonly deadlines: Deadlines;
+  /**
+   * Counts a due retry as failed without sending it, and returns the delay until the next. Returns
+   * undefined if the retry must really be sent.
+   */
+  shareFailure(row: ParkedRow): number | undefined;
+  /** Takes an invocation out of the table of parked rows, and starts its due retry. */
+  retry(row: ParkedRow): ActiveInvocation;
+}
+
+/** Retries that are due at the same time. */
+interface Batch extends Deadline {
+  readonly list: ParkedRow;
+}
+
+/**
+ * Schedules and paces the retries of the parked invocations of one service at one deployment. Due
+ * retries stay in the table until earlier retries have got a slot, read their journal and been
+ * taken by the deployment.
+ */
+export class RetryBacklog implements Deadline {
+  readonly #parts: RetryBacklogOptions;
+  readonly #batches = new Map<number, Batch>();
+  readonly #due: ParkedRow;
+  #unanswered: ActiveInvocation[] = [];
+  /** The length that `#unanswered` may reach before it is checked again. */
+  #capacity = UNTAKEN_MAX;
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
+  /** Number of rows. The owner maintains it, and closes the backlog when it reaches 0. */
+  count = 0;
+
+  // Fields of `Deadline`, written by `Deadlines`.
+  dueMs = 0;
+  heapIndex = NOT_SCHEDULED;
+
+  constructor(parts: RetryBacklogOptions) {
+    this.#parts = parts;
+    this.#due = parts.rows.addList();
+  }
+
+  /** Returns the list for rows that are due after this delay. */
+  listAfter(delayMs: number): ParkedRow {
+    const { rows, clock, deadlines } = this.#parts;
+    let stepMs = LATE_MS_MAX;
+    while (stepMs > 1 && stepMs * 16 > delayMs) stepMs /= 2;
+    const nowMs = clock.monotonicMs();
+    const dueMs = Math.ceil((nowMs + delayMs) / stepMs) * stepMs;
+    const known = this.#batches.get(dueMs);
+    if (known !== undefined) return known.list;
+    const batch: Batch = {
+      list: rows.addList(),
+      dueMs,
+      heapIndex: NOT_SCHEDULED,
+      fire: () => this.#onDue(dueMs, batch),
+    };
+    this.#batches.set(dueMs, batch);
+    deadlines.schedule(batch, dueMs - nowMs);
+    return batch.list;
+  }
+
+  get firstDue(): ParkedRow | undefined {
+    return this.#parts.rows.firstOf(this.#due);
+  }
+
+  /** A row whose retry is not due yet. */
+  get firstEarly(): ParkedRow | undefined {
+    for (const [dueMs, batch] of this.#batches) {
+      const row = this.#parts.rows.firstOf(batch.list);
+      if (row !== undefined) return row;
+      this.#drop(dueMs, batch);
+    }
+    return undefined;
+  }
+
+  /** Processes the due retries in order. */
+  fire(): void {
+    const { rows, deadlines } = this.#parts;
+    for (let left = RETRIES_PER_TICK_MAX; this.count > 0; left--) {
+      const row = this.firstDue;
+      if (row === undefined) return;
+      if (left === 0 || !this.#hasCapacity()) {
+        deadlines.schedule(this, left === 0 ? 0 : CHECK_INTERVAL_MS);
+        return;
+      }
+      const delayMs = this.#parts.shareFailure(row);
+      if (delayMs === undefined) this.#unanswered.push(this.#parts.retry(row));
+      else rows.move(row, this.listAfter(delayMs));
+    }
+  }
+
+  /** Frees the backlog's lists, which must be empty, and cancels its timers. */
+  close(): void {
+    for (const [dueMs, batch] of this.#batches) this.#drop(dueMs, batch);
+    this.#parts.deadlines.cancel(this);
+    this.#parts.rows.remove(this.#due);
+  }
+
+  #onDue(dueMs: number, batch: Batch): void {
+    // Another deadline that fired at the same time may have emptied and dropped this batch.
+    if (this.#batches.get(dueMs) !== batch) return;
+    this.#parts.rows.moveAll(batch.list, this.#due);
+    this.#drop(dueMs, batch);
+    this.fire();
+  }
+
+  #drop(dueMs: number, batch: Batch): void {
+    this.#batches.delete(dueMs);
+    this.#parts.deadlines.cancel(batch);
+    this.#parts.rows.remove(batch.list);
+  }
+
+  #hasCapacity(): boolean {
+    if (this.#unanswered.length < this.#capacity) return true;
+    const nowMs = this.#parts.clock.monotonicMs();
+    if (nowMs - this.#checkedAtMs < CHECK_INTERVAL_MS) return false;
+    this.#checkedAtMs = nowMs;
+    this.#unanswered = this.#unanswered.filter((active) => !isTaken(active, nowMs - LONG_MS));
+    const taken = this.#unanswered.filter((active) => isTaken(active, nowMs - TAKEN_MS));
+    this.#capacity = Math.min(UNANSWERED_MAX, taken.length + UNTAKEN_MAX);
+    return this.#unanswered.length < this.#capacity;
+  }
+}
+
+/** True if the attempt has a response, has ended, or was sent by the given time. */
+function isTaken({ phase, stream, startedAtMs }: ActiveInvocation, sentByMs: number): boolean {
+  if (stream !== undefined) return stream.hasHead || startedAtMs <= sentByMs;
+  return phase === "over" || phase === "backing-off";
+}

@@ -1,0 +1,70 @@
+import { assert } from "#base/assert";
+import { decode } from "#base/wire-codec";
+import { type KeyValueEngine, WriteBatch } from "#engine";
+import { concat, partitionRange, scopesKey, TABLES } from "../keys.ts";
+import { putMarker, readMarker } from "../metadata/marker.ts";
+import { partitionMetadataCodec } from "../metadata/partition-metadata.ts";
+import type { ImageBlock } from "./image-blocks.ts";
+import { readRows } from "./partition-image.ts";
+
+/** Bytes of rows that are written together. */
+const BATCH_BYTES = 1024 * 1024;
+
+/**
+ * Replaces the tables of a partition with an image, and resolves when that is durable.
+ *
+ * A crash at any moment, or a truncated image, leaves a marker, so that the next start removes the
+ * partial rows. Nothing else may write to the partition meanwhile.
+ * @throws WireFormatError if the image is damaged, ends early, or is of another index
+ */
+export async function restorePartition(
+  engine: KeyValueEngine,
+  partitionId: number,
+  image: { readonly blocks: AsyncIterable<ImageBlock>; readonly index: number },
+): Promise<void> {
+  const { start, end } = partitionRange(partitionId);
+  const { replicaId, rollbacks = [] } = (await readMarker(engine, partitionId)) ?? {};
+  const partition = start.subarray(0, 2);
+  let batch = new WriteBatch();
+  putMarker(batch, partitionId, { isRestoring: true, replicaId, rollbacks });
+  batch.delete(scopesKey(partitionId));
+  await engine.write(batch);
+  batch = new WriteBatch();
+  // Delete only if there are rows. Compaction moves files that overlap no others instead of merging
+  // them, and rows in key order produce such files, unless a range deletion or the marker is mixed
+  // in.
+  const before = await engine.scan({ start, end }, { limit: 1, keysOnly: true });
+  if (before.length > 0) batch.deleteRange(start, end);
+  let metadata: Uint8Array | undefined;
+  // The next batch is read while the engine writes this one.
+  let writing: Promise<void> | undefined;
+  try {
+    for await (const { rows } of readRows(image.blocks, image.index)) {
+      if (batch.bytes >= BATCH_BYTES) {
+        await writing;
+        [writing, batch] = [engine.write(batch), new WriteBatch()];
+        writing.catch(() => undefined);
+      }
+      for (const { key, value } of rows) {
+        // Write the applied index last, together with the marker. Until then the rows are not
+        // valid.
+        if (key[0] === TABLES.facts) metadata = value;
+        else batch.put(concat(partition, key), value);
+      }
+    }
+  } finally {
+    await writing;
+  }
+  if (writing !== undefined) {
+    await engine.write(batch);
+    await engine.flush();
+    batch = new WriteBatch();
+  }
+  const index = metadata === undefined ? 0 : decode(partitionMetadataCodec, metadata).appliedIndex;
+  const expected = `an image of record ${image.index} holds the state after it, not after ${index}`;
+  assert(index === image.index, `${expected} (partition ${partitionId})`);
+  if (metadata !== undefined) batch.put(concat(partition, Uint8Array.of(TABLES.facts)), metadata);
+  putMarker(batch, partitionId, { isRestoring: false, replicaId, rollbacks });
+  await engine.write(batch);
+  await engine.flush();
+}

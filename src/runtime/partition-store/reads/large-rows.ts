@@ -1,0 +1,88 @@
+/** Reads rows in pages whose length adapts to the rows' size, since some rows have megabytes. */
+import type { KeyRange, KeyValueReader, KeyValueRow } from "#engine";
+import { keyAfter } from "../keys.ts";
+
+/** Target size of a page, assuming that rows are as large as those of the previous page. */
+const PAGE_BYTES = 2 * 1024 * 1024;
+const GROWTH = 8;
+/** Length of the first page, before the size of rows is known. */
+const FIRST_KEYS = 2;
+const FIRST_ROWS = 8;
+
+/**
+ * The adaptive number of rows to read next. Ranges with similar rows share one, and so begin with
+ * full pages.
+ */
+export class PageSize {
+  rows = FIRST_ROWS;
+  readonly #rowsMax: number;
+
+  constructor(rowsMax: number) {
+    this.#rowsMax = rowsMax;
+  }
+
+  /** Adapts to a page that was read. A short last page of a range does not reduce the size. */
+  note(count: number, bytes: number): void {
+    const wanted = Math.min(Math.max(this.rows, count * GROWTH), this.#rowsMax);
+    this.rows = fitting(wanted, count, bytes);
+  }
+}
+
+export interface RangePaging {
+  readonly size: PageSize;
+  /**
+   * True if many large rows may follow small ones, so that the engine must also bound a page by
+   * bytes.
+   */
+  readonly isUneven?: boolean;
+}
+
+/** The rows of a range, page by page. */
+export async function* readRange(
+  reader: KeyValueReader,
+  { start: from, end }: KeyRange,
+  { size, isUneven = false }: RangePaging,
+): AsyncIterable<readonly KeyValueRow[]> {
+  const bytesMax = isUneven ? 2 * PAGE_BYTES : Number.POSITIVE_INFINITY;
+  for (let start = from; ; ) {
+    const limit = size.rows;
+    const rows = await reader.scan({ start, end }, isUneven ? { limit, bytesMax } : { limit });
+    const last = rows.at(-1);
+    if (last === undefined) return;
+    yield rows;
+    const bytes = bytesOf(rows);
+    size.note(rows.length, bytes);
+    if (rows.length < limit && bytes < bytesMax) return;
+    start = keyAfter(last.key);
+  }
+}
+
+/** The rows of those ids that have one, in their order, page by page. */
+export async function* readEach(
+  reader: KeyValueReader,
+  ids: readonly Uint8Array[],
+  keyOf: (id: Uint8Array) => Uint8Array,
+): AsyncIterable<readonly { readonly id: Uint8Array; readonly value: Uint8Array }[]> {
+  for (let start = 0, count = FIRST_KEYS; start < ids.length; ) {
+    const some = ids.slice(start, start + count);
+    const values = await reader.getMany(some.map(keyOf));
+    const rows = some.flatMap((id, index) => {
+      const value = values[index];
+      return value === undefined ? [] : [{ id, value }];
+    });
+    yield rows;
+    start += count;
+    count = fitting(count * GROWTH, count, bytesOf(rows));
+  }
+}
+
+function bytesOf(rows: readonly { readonly value: Uint8Array }[]): number {
+  return rows.reduce((sum, { value }) => sum + value.length, 0);
+}
+
+/**
+ * Returns how many of the wanted rows fit into a page, given the previous page's rows and bytes.
+ */
+function fitting(wanted: number, count: number, bytes: number): number {
+  return Math.max(1, Math.min(wanted, Math.floor((PAGE_BYTES * count) / bytes)));
+}

@@ -1,0 +1,63 @@
+/** Inputs and results of invocations, read without the rest of their journals. */
+import { decode } from "#base/wire-codec";
+import type { InvocationStatus, JournalEntry } from "#core/model/index";
+import { journalChunkCodec, statusCodec } from "#core/records/row-codec";
+import type { KeyValueReader } from "#engine";
+import { concat, TABLES, tablePrefix } from "../keys.ts";
+import { entriesIn } from "../rows/ended-rows.ts";
+import { readEach } from "./large-rows.ts";
+
+/** An invocation with the first entry of its journal, if that is kept. */
+export interface StoredPayloads {
+  readonly id: Uint8Array;
+  readonly status: InvocationStatus;
+  readonly input: JournalEntry | undefined;
+}
+
+/** The key suffix, after the id, of a journal's first row. */
+const FIRST_ROW = new Uint8Array(4);
+
+/**
+ * Yields the first entry in the journal table for each id that has one, in the order of the ids.
+ */
+export async function* readFirstEntries(
+  reader: KeyValueReader,
+  partitionId: number,
+  ids: readonly Uint8Array[],
+): AsyncIterable<readonly [id: Uint8Array, entry: JournalEntry]> {
+  const prefix = tablePrefix(partitionId, TABLES.journal);
+  for await (const rows of readEach(reader, ids, (id) => concat(prefix, id, FIRST_ROW))) {
+    for (const { id, value } of rows) {
+      const [entry] = decode(journalChunkCodec, value).entries;
+      if (entry !== undefined) yield [id, entry];
+    }
+  }
+}
+
+/** Yields the payloads of those of the given invocations that exist, in no particular order. */
+export async function* readPayloads(
+  reader: KeyValueReader,
+  partitionId: number,
+  ids: readonly Uint8Array[],
+): AsyncIterable<StoredPayloads> {
+  const prefix = tablePrefix(partitionId, TABLES.invocation);
+  for await (const rows of readEach(reader, ids, (id) => concat(prefix, id))) {
+    const apart = new Map<Uint8Array, InvocationStatus>();
+    for (const { id, value } of rows) {
+      const status = decode(statusCodec, value);
+      const [input] = entriesIn(value);
+      if (input === undefined && keepsJournal(status)) apart.set(id, status);
+      else yield { id, status, input };
+    }
+    for await (const [id, input] of readFirstEntries(reader, partitionId, [...apart.keys()])) {
+      yield { id, status: apart.get(id) as InvocationStatus, input };
+      apart.delete(id);
+    }
+    for (const [id, status] of apart) yield { id, status, input: undefined };
+  }
+}
+
+/** False once the journal is removed, and the input with it. */
+export function keepsJournal(status: InvocationStatus): boolean {
+  return status.kind !== "completed" || status.journalLength > 0;
+}

@@ -1,0 +1,93 @@
+import type { InvocationId, InvocationStatus } from "#core/model/index";
+import type { KeyValueReader } from "#engine";
+import { keyAfter, prefixEnd, TABLES, tablePrefix } from "../keys.ts";
+import { kindOfTimerKey } from "../rows/timer-keys.ts";
+import { PartitionTables } from "../scans.ts";
+
+type Kind = InvocationStatus["kind"] | undefined;
+
+/** Rows that are read together. */
+const PAGE_ROWS = 1_024;
+
+/**
+ * Counts the invocations of a partition that have one status. It tracks the changes that records
+ * make, and adds the initial count, which is computed once and may arrive later.
+ */
+export class StatusCount {
+  readonly #kind: Kind;
+  #before: number | undefined;
+  #since = 0;
+  #ofRecord = 0;
+
+  constructor(kind: Kind) {
+    this.#kind = kind;
+  }
+
+  /** The count, or undefined until `begin` has supplied the initial count. */
+  get value(): number | undefined {
+    return this.#before === undefined ? undefined : Math.max(0, this.#before + this.#since);
+  }
+
+  /** Sets the count at the time when the tables were opened. */
+  begin(count: number): void {
+    this.#before = count;
+  }
+
+  /** Records a change of status by the record that is being applied. */
+  note(before: Kind, after: Kind): void {
+    if (before === this.#kind) this.#ofRecord--;
+    if (after === this.#kind) this.#ofRecord++;
+  }
+
+  commitRecord(): void {
+    this.#since += this.#ofRecord;
+    this.#ofRecord = 0;
+  }
+
+  rollBackRecord(): void {
+    this.#ofRecord = 0;
+  }
+}
+
+/**
+ * Counts a partition's retained invocations by their expiry rows, which are much smaller than their
+ * status rows.
+ * @param pause called after each thousand rows, so that live work is not held up
+ */
+export async function countRetained(
+  reader: KeyValueReader,
+  partitionId: number,
+  pause: () => Promise<void>,
+): Promise<number> {
+  let start = tablePrefix(partitionId, TABLES.expiry);
+  const end = prefixEnd(start);
+  for (let count = 0; ; ) {
+    const rows = await reader.scan({ start, end }, { limit: PAGE_ROWS, keysOnly: true });
+    for (const { key } of rows) if (kindOfTimerKey(key) === "completion") count++;
+    const last = rows.at(-1);
+    if (last === undefined || rows.length < PAGE_ROWS) return count;
+    start = keyAfter(last.key);
+    await pause();
+  }
+}
+
+/**
+ * Counts a partition's paused invocations by their events, which are far fewer than invocations.
+ * This misses invocations that were imported as paused, since they have no such event.
+ */
+export async function countPaused(
+  reader: KeyValueReader,
+  partitionId: number,
+  pause: () => Promise<void>,
+): Promise<number> {
+  const tables = new PartitionTables(reader, partitionId);
+  let [count, rows] = [0, 0];
+  let last: InvocationId | undefined;
+  for await (const [id, { event }] of tables.events()) {
+    if (++rows % PAGE_ROWS === 0) await pause();
+    if (event.kind !== "paused" || id === last) continue;
+    last = id;
+    if ((await tables.invocation(id))?.kind === "paused") count++;
+  }
+  return count;
+}

@@ -1,0 +1,103 @@
+import type { InvocationId, InvocationResult, InvocationStatus } from "#core/model/index";
+import { allows } from "#core/records/formats";
+import type { InvocationTable } from "#core/state-machine/index";
+import type { CurrentMetadata } from "../metadata/current-metadata.ts";
+import { StatusCount } from "../reads/retained-count.ts";
+import type { PartitionStoreOptions } from "../store-options.ts";
+import type { RecordObservers } from "../table-watcher.ts";
+import { RowTable } from "../tables/row-table.ts";
+import type { TableContext } from "../tables/table-registry.ts";
+import { JournalRows } from "./journal-rows.ts";
+import { invocationFormat } from "./row-formats.ts";
+
+/**
+ * A call that waits at least this long to start is evicted from the caches, and read again later.
+ */
+const LONG_WAIT_MS = 10_000;
+
+/** The statuses of invocations, and an index of the running ones for a new leader. */
+export class InvocationRows implements InvocationTable {
+  readonly journals: JournalRows;
+  readonly retained = new StatusCount("completed");
+  readonly paused = new StatusCount("paused");
+  readonly #statuses: RowTable<InvocationStatus>;
+  readonly #metadata: CurrentMetadata;
+  readonly #observers: RecordObservers;
+
+  constructor(context: TableContext, options: PartitionStoreOptions, observers: RecordObservers) {
+    const { partitionId, reader, budgets, undo, tables } = context;
+    const takeJournal = (id: InvocationId) =>
+      allows(options.format(), "ended-journals") ? this.journals.takeShort(id) : undefined;
+    const { follower } = options;
+    const format = invocationFormat(partitionId, budgets, { follower, takeJournal });
+    // A flush must collect the statuses first, since they take short journals into their own rows.
+    this.#statuses = tables.add(new RowTable(format, reader, undo));
+    this.journals = new JournalRows(context, observers, (id) => {
+      const status = this.getIfStored(id);
+      return status?.kind === "invoked" && status.journal.length === 1;
+    });
+    this.#metadata = context.metadata;
+    this.#observers = observers;
+  }
+
+  get(id: InvocationId): InvocationStatus | undefined {
+    return this.#statuses.get(id);
+  }
+
+  expect(ids: readonly InvocationId[]): void {
+    this.#statuses.require(ids);
+  }
+
+  markFresh(id: InvocationId): void {
+    this.#statuses.markAbsent(id);
+  }
+
+  put(id: InvocationId, status: InvocationStatus): void {
+    const before = this.#statuses.get(id);
+    this.retained.note(before?.kind, status.kind);
+    this.paused.note(before?.kind, status.kind);
+    this.#observers.watcher?.onPut(id, before, status);
+    this.#statuses.put(id, status);
+    this.#observers.changedIds?.add(id);
+    if (status.kind !== "completed" && !waitsLong(status)) return;
+    this.journals.release(id);
+    this.#statuses.release(id);
+  }
+
+  delete(id: InvocationId, result?: InvocationResult): void {
+    const before = this.#statuses.get(id);
+    this.retained.note(before?.kind, undefined);
+    this.paused.note(before?.kind, undefined);
+    this.#observers.watcher?.onDelete(id, before, result);
+    this.#statuses.delete(id);
+    this.#observers.changedIds?.add(id);
+  }
+
+  purgedUpToMs(): number | undefined {
+    return this.#metadata.row.purgedUpToMs;
+  }
+
+  notePurge(createdAtMs: number): void {
+    this.#metadata.change({ purgedUpToMs: Math.max(createdAtMs, this.purgedUpToMs() ?? 0) });
+  }
+
+  /** Loads the statuses that are not in memory, with one read. */
+  preload(ids: readonly InvocationId[]): Promise<void> {
+    return this.#statuses.loadMissing(ids);
+  }
+
+  isLoaded(id: InvocationId): boolean {
+    return this.#statuses.isLoaded(id);
+  }
+
+  /** The current status, but only if it is in memory and the engine has a row for it. */
+  getIfStored(id: InvocationId): InvocationStatus | undefined {
+    return this.#statuses.storedValue(id);
+  }
+}
+
+function waitsLong(status: InvocationStatus): boolean {
+  if (status.kind !== "inboxed" || status.queue.kind !== "group") return false;
+  const { quietMs, maxWaitMs } = status.metadata.flow?.group ?? {};
+  return Math.min(quietMs ?? maxWaitMs ?? 0, maxWaitMs ?? Infinity) >= LONG_WAIT_MS;
+}

@@ -1,0 +1,47 @@
+import type { InvocationId, JournalEntry } from "#core/model/index";
+import type { JournalTables, StoredEvent } from "#core/state-machine/index";
+import { tablePrefixes } from "../keys.ts";
+import type { RecordObservers } from "../table-watcher.ts";
+import { EventTable } from "../tables/event-table.ts";
+import { JournalTable } from "../tables/journal-table.ts";
+import { rowAssertion } from "../tables/row-assertion.ts";
+import type { TableContext } from "../tables/table-registry.ts";
+
+/** The journals of invocations, and the events that are stored with them. */
+export class JournalRows extends JournalTable implements JournalTables {
+  readonly #events: EventTable;
+  readonly #observers: RecordObservers;
+
+  constructor(
+    context: TableContext,
+    observers: RecordObservers,
+    hasInputAlone: (id: InvocationId) => boolean,
+  ) {
+    const { partitionId, reader, budgets, undo, tables } = context;
+    super(tablePrefixes(partitionId), {
+      reader,
+      undo,
+      assert: rowAssertion(partitionId, "journal"),
+      hasInputAlone,
+      budget: budgets.journals,
+      entriesBudget: budgets.entries,
+    });
+    tables.add(this);
+    this.#events = tables.add(new EventTable(partitionId, undo));
+    this.#observers = observers;
+  }
+
+  override append(id: InvocationId, index: number, entry: JournalEntry): void {
+    this.#observers.appendedTypes.push(entry.type);
+    this.#observers.watcher?.onEntry(id, index, entry);
+    super.append(id, index, entry);
+  }
+
+  appendEvent(id: InvocationId, index: number, event: StoredEvent): void {
+    this.#events.append(id, index, event);
+  }
+
+  deleteEvents(id: InvocationId, count: number): void {
+    this.#events.removeAll(id, count);
+  }
+}

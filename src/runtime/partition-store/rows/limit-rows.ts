@@ -1,0 +1,161 @@
+import type { InvocationId } from "#core/model/index";
+import {
+  blockCodec,
+  claimsCodec,
+  coordinatorTicketCodec,
+  fairQueueNodeCodec,
+  meterCodec,
+  queuedTicketCodec,
+} from "#core/records/ticket-codec";
+import { FairQueueIndex } from "#core/state-machine/flow-control/coordinator/fair-queue-index";
+import type { Meter } from "#core/state-machine/flow-control/coordinator/meter";
+import { upcomingRows } from "#core/state-machine/flow-control/coordinator/read-ahead";
+import type {
+  CachedLimitRows,
+  CoordinatorTicket,
+  FairQueueNode,
+  LevelBlock,
+  LimitTables,
+  QueuedTicket,
+  ResidentLimitRows,
+} from "#core/state-machine/flow-control/limit-tables";
+import { type Claims, rootOf } from "#core/state-machine/flow-control/tickets";
+import { MissSignal } from "../cache/miss.ts";
+import { ResidentTable } from "../tables/resident-table.ts";
+import { rowAssertion } from "../tables/row-assertion.ts";
+import { BY_ID, BY_TEXT, prefixOf, type RowLayout, valuesOf } from "../tables/row-layout.ts";
+import { RowTable } from "../tables/row-table.ts";
+import type { TableContext } from "../tables/table-registry.ts";
+import type { InvocationRows } from "./invocation-rows.ts";
+
+export const CLAIMS: RowLayout<InvocationId, Claims> = {
+  table: "claims",
+  ...BY_ID,
+  ...valuesOf(claimsCodec),
+};
+export const TICKETS: RowLayout<string, CoordinatorTicket> = {
+  table: "ticket",
+  ...BY_TEXT,
+  ...valuesOf(coordinatorTicketCodec),
+};
+export const QUEUED: RowLayout<string, QueuedTicket> = {
+  table: "queuedTicket",
+  ...BY_TEXT,
+  ...valuesOf(queuedTicketCodec),
+};
+export const METERS: RowLayout<string, Meter> = {
+  table: "meter",
+  ...BY_TEXT,
+  ...valuesOf(meterCodec),
+};
+export const NODES: RowLayout<string, FairQueueNode> = {
+  table: "turnNode",
+  ...BY_TEXT,
+  ...valuesOf(fairQueueNodeCodec),
+};
+export const BLOCKS: RowLayout<string, LevelBlock> = {
+  table: "block",
+  ...BY_TEXT,
+  ...valuesOf(blockCodec),
+};
+
+/** Number of upcoming grants whose rows are prefetched after a cache miss. */
+const GRANTS_AHEAD = 512;
+
+type Load = () => Promise<void>;
+
+/**
+ * A table whose rows are read individually, and cached within the budget for invocation statuses.
+ */
+class CachedRows<V extends object> implements CachedLimitRows<V> {
+  readonly table: RowTable<V>;
+  readonly #readAhead: ((name: string) => Load) | undefined;
+
+  constructor(
+    layout: RowLayout<string, V>,
+    context: TableContext,
+    readAhead?: (name: string) => Load,
+  ) {
+    const { partitionId, reader, undo, budgets, tables } = context;
+    const prefix = prefixOf(layout, partitionId);
+    const format = {
+      assert: rowAssertion(partitionId, layout.table),
+      budget: budgets.invocations,
+      key: (name: string) => layout.key(prefix, name),
+      encode: layout.encode,
+      decode: layout.decode,
+    };
+    this.table = tables.add(new RowTable(format, reader, undo));
+    this.#readAhead = readAhead;
+  }
+
+  get(name: string): V | undefined {
+    const readAhead = this.#readAhead;
+    if (readAhead === undefined || this.table.isLoaded(name)) return this.table.get(name);
+    const ahead = readAhead(name);
+    const load = async () => void (await Promise.all([this.table.loadMany([name]), ahead()]));
+    throw new MissSignal({ load });
+  }
+
+  set(name: string, value: V | undefined): void {
+    if (value === undefined) this.table.delete(name);
+    else this.table.put(name, value);
+  }
+
+  expect(names: readonly string[]): void {
+    if (names.length > 0) this.table.require(names);
+  }
+}
+
+/**
+ * The tables of limits: the tickets at their coordinator partition, and the claims of this
+ * partition's invocations. Memory grows only with the number of keys.
+ */
+export class LimitRows implements LimitTables {
+  readonly order = new FairQueueIndex();
+  readonly claims: CachedRows<Claims>;
+  readonly tickets: CachedRows<CoordinatorTicket>;
+  readonly queued: CachedRows<QueuedTicket>;
+  readonly meters: CachedRows<Meter>;
+  readonly nodes: ResidentLimitRows<FairQueueNode>;
+  readonly blocks: ResidentLimitRows<LevelBlock>;
+  readonly #invocations: InvocationRows;
+  readonly #isLocal: (id: InvocationId) => boolean;
+
+  constructor(
+    context: TableContext,
+    invocations: InvocationRows,
+    isLocal: (id: InvocationId) => boolean,
+  ) {
+    const readAhead = (name: string) => this.#readAhead(rootOf(name));
+    this.claims = new CachedRows(CLAIMS as RowLayout<string, Claims>, context);
+    this.tickets = new CachedRows(TICKETS, context);
+    this.queued = new CachedRows(QUEUED, context, readAhead);
+    this.meters = new CachedRows(METERS, context, readAhead);
+    const { order } = this;
+    this.nodes = context.tables.add(
+      new ResidentTable(NODES, context, { onSet: order.setNode.bind(order) }),
+    );
+    this.blocks = context.tables.add(
+      new ResidentTable(BLOCKS, context, { onSet: order.setBlock.bind(order) }),
+    );
+    this.#invocations = invocations;
+    this.#isLocal = isLocal;
+  }
+
+  /**
+   * Chooses the rows to prefetch while the record is still applied, since its rollback restores the
+   * blocks that it ended.
+   */
+  #readAhead(root: string): Load {
+    const { ticketNames: positions, paths } = upcomingRows(this, root, GRANTS_AHEAD);
+    return async () => {
+      const { table } = this.queued;
+      await Promise.all([table.loadMissing(positions), this.meters.table.loadMissing(paths)]);
+      const ids = positions
+        .flatMap((name) => (table.isLoaded(name) && table.get(name)?.ticket.invocationId) || [])
+        .filter(this.#isLocal);
+      await Promise.all([this.#invocations.preload(ids), this.claims.table.loadMissing(ids)]);
+    };
+  }
+}

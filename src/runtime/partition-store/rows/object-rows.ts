@@ -1,0 +1,245 @@
+import type { InvocationId } from "#core/model/index";
+import type { GroupedCalls } from "#core/state-machine/groups/group-row";
+import type {
+  InboxItem,
+  ObjectTables,
+  PromiseStatus,
+  QueuedInboxItem,
+} from "#core/state-machine/index";
+import type { ObjectTimes } from "#core/state-machine/objects/catalogue";
+import type { CurrentMetadata } from "../metadata/current-metadata.ts";
+import { GroupTable } from "../tables/group-table.ts";
+import { QueueTable } from "../tables/queue-table.ts";
+import { type RowAssertion, rowAssertion } from "../tables/row-assertion.ts";
+import { RowTable } from "../tables/row-table.ts";
+import type { TableContext } from "../tables/table-registry.ts";
+import { KnownScopes } from "./known-scopes.ts";
+import {
+  type InstanceMetadata,
+  inboxFormat,
+  instanceFormat,
+  promiseFormat,
+  stateFormat,
+} from "./row-formats.ts";
+
+const EMPTY_INBOX: ReadonlyMap<number, InboxItem> = new Map();
+const UNUSED: InstanceMetadata = {
+  owner: undefined,
+  hasRows: false,
+  times: undefined,
+  grouped: undefined,
+  hasInbox: false,
+};
+
+/** The locks, inboxes, state and promises of objects and workflows. */
+export class ObjectRows implements ObjectTables {
+  readonly scopes: KnownScopes;
+  readonly #metadata: CurrentMetadata;
+  readonly #assert: RowAssertion;
+  readonly #instances: RowTable<InstanceMetadata>;
+  readonly #inboxes: QueueTable<InboxItem>;
+  readonly #states: GroupTable<Uint8Array>;
+  readonly #promises: GroupTable<PromiseStatus>;
+
+  constructor({ partitionId, budgets, reader, undo, metadata, tables }: TableContext) {
+    this.#metadata = metadata;
+    this.#assert = rowAssertion(partitionId, "instance");
+    this.scopes = new KnownScopes(partitionId);
+    const instances = instanceFormat(partitionId, budgets, this.scopes);
+    this.#instances = tables.add(new RowTable(instances, reader, undo));
+    this.#inboxes = tables.add(new QueueTable(inboxFormat(partitionId, budgets), reader, undo));
+    this.#states = tables.add(new GroupTable(stateFormat(partitionId, budgets), reader, undo));
+    this.#promises = tables.add(new GroupTable(promiseFormat(partitionId, budgets), reader, undo));
+    // A flush must collect the scopes after the instances, which may add to them.
+    tables.add(this.scopes);
+  }
+
+  expect(instances: readonly string[]): void {
+    this.#instances.require(instances);
+  }
+
+  lock(instance: string): InvocationId | undefined {
+    return this.#instances.get(instance)?.owner;
+  }
+
+  setLock(instance: string, owner: InvocationId | undefined): void {
+    const before = this.#instances.get(instance);
+    const { hasRows, times, grouped } = before ?? UNUSED;
+    if (owner === undefined) {
+      const isEmpty = before === undefined || this.inboxHead(instance) === undefined;
+      this.#assert(isEmpty, "no invocation waits for a key that is free", instance);
+    }
+    if (owner === undefined && !hasRows && grouped === undefined) {
+      this.#instances.delete(instance);
+      return;
+    }
+    // An invocation that finds the key locked queues behind the owner, so a free key has an empty
+    // inbox.
+    const hasInbox = before?.owner === undefined ? before?.hasInbox === true : before.hasInbox;
+    this.#instances.put(instance, { owner, hasRows, times, grouped, hasInbox });
+  }
+
+  groupedCalls(instance: string): GroupedCalls | undefined {
+    return this.#instances.get(instance)?.grouped;
+  }
+
+  setGroupedCalls(instance: string, grouped: GroupedCalls | undefined): void {
+    this.#putOrDelete(instance, { ...(this.#instances.get(instance) ?? UNUSED), grouped });
+  }
+
+  #putOrDelete(instance: string, metadata: InstanceMetadata): void {
+    const isUsed =
+      metadata.hasRows || metadata.owner !== undefined || metadata.grouped !== undefined;
+    if (isUsed) this.#instances.put(instance, metadata);
+    else this.#instances.delete(instance);
+  }
+
+  /** Loads the instances that are not in memory, with one read. */
+  preload(instances: readonly string[]): Promise<void> {
+    return this.#instances.loadMissing(instances);
+  }
+
+  isLoaded(instance: string): boolean {
+    return this.#instances.isLoaded(instance);
+  }
+
+  /** Records in the instance's row that it has state or promises. */
+  #noteRows(instance: string): void {
+    const metadata = this.#instances.get(instance);
+    if (metadata?.hasRows !== true) {
+      const { owner, grouped, hasInbox } = metadata ?? UNUSED;
+      this.#instances.put(instance, { owner, hasRows: true, times: undefined, grouped, hasInbox });
+    }
+  }
+
+  /**
+   * Clears `hasRows` if the instance has lost its last row, so that unused keys do not stay in the
+   * store.
+   */
+  #forgetRows(instance: string): void {
+    const metadata = this.#instances.get(instance);
+    if (metadata?.hasRows !== true) return;
+    if (!this.#states.isEmpty(instance) || !this.#promises.isEmpty(instance)) return;
+    this.#putOrDelete(instance, { ...metadata, hasRows: false, times: undefined });
+  }
+
+  /** Marks an instance without rows as empty in a table, which saves a read. */
+  #knowEmpty(
+    instance: string,
+    table: { isLoaded(parent: string): boolean; markEmpty(parent: string): void },
+  ): void {
+    if (table.isLoaded(instance)) return;
+    if (this.#instances.get(instance)?.hasRows !== true) table.markEmpty(instance);
+  }
+
+  #hasNoInbox(instance: string): boolean {
+    return this.#instances.get(instance)?.hasInbox === false;
+  }
+
+  inbox(instance: string, countMax?: number): ReadonlyMap<number, InboxItem> {
+    return this.#hasNoInbox(instance) ? EMPTY_INBOX : this.#inboxes.items(instance, countMax);
+  }
+
+  inboxHead(instance: string): QueuedInboxItem | undefined {
+    return this.#hasNoInbox(instance) ? undefined : this.#inboxes.head(instance);
+  }
+
+  addInboxItem(instance: string, sequence: number, item: InboxItem): void {
+    this.#metadata.assertNewest(sequence);
+    const metadata = this.#instances.get(instance);
+    this.#assert(
+      metadata?.owner !== undefined,
+      "who waits for a key waits for its owner",
+      instance,
+    );
+    if (metadata?.hasInbox === false) {
+      this.#inboxes.markEmpty(instance);
+      this.#instances.put(instance, { ...metadata, hasInbox: true });
+    }
+    this.#inboxes.add(instance, sequence, item);
+  }
+
+  removeInboxItem(instance: string, sequence: number): void {
+    this.#inboxes.remove(instance, sequence);
+  }
+
+  stateValue(instance: string, key: string): Uint8Array | undefined {
+    this.#knowEmpty(instance, this.#states);
+    return this.#states.get(instance, key);
+  }
+
+  stateValues(instance: string): ReadonlyMap<string, Uint8Array> {
+    this.#knowEmpty(instance, this.#states);
+    return this.#states.entries(instance);
+  }
+
+  setStateValue(instance: string, key: string, value: Uint8Array | undefined): void {
+    this.#knowEmpty(instance, this.#states);
+    if (value === undefined) {
+      this.#states.delete(instance, key);
+      this.#forgetRows(instance);
+      return;
+    }
+    this.#noteRows(instance);
+    this.#states.set(instance, key, value);
+  }
+
+  clearState(instance: string): void {
+    this.#knowEmpty(instance, this.#states);
+    this.#states.clear(instance);
+    this.#forgetRows(instance);
+  }
+
+  hasState(instance: string): boolean {
+    this.#knowEmpty(instance, this.#states);
+    return !this.#states.isEmpty(instance);
+  }
+
+  hasRows(instance: string): boolean {
+    return this.#instances.get(instance)?.hasRows === true;
+  }
+
+  times(instance: string): ObjectTimes | undefined {
+    return this.#instances.get(instance)?.times;
+  }
+
+  setTimes(instance: string, times: ObjectTimes | undefined): void {
+    const metadata = this.#instances.get(instance);
+    if (metadata?.hasRows === true) this.#instances.put(instance, { ...metadata, times });
+  }
+
+  release(instance: string): void {
+    this.#instances.release(instance);
+    this.#states.release(instance);
+    this.#promises.release(instance);
+  }
+
+  /** Throws `MissSignal` until everything that `clearState` will need is in memory. */
+  expectClear(instance: string): void {
+    if (!this.hasRows(instance)) return;
+    this.#states.expectClear(instance);
+    this.#promises.isEmpty(instance);
+  }
+
+  promise(instance: string, key: string): PromiseStatus | undefined {
+    this.#knowEmpty(instance, this.#promises);
+    return this.#promises.get(instance, key);
+  }
+
+  promises(instance: string): ReadonlyMap<string, PromiseStatus> {
+    this.#knowEmpty(instance, this.#promises);
+    return this.#promises.entries(instance);
+  }
+
+  setPromise(instance: string, key: string, promise: PromiseStatus): void {
+    this.#knowEmpty(instance, this.#promises);
+    this.#noteRows(instance);
+    this.#promises.set(instance, key, promise);
+  }
+
+  clearPromises(instance: string): void {
+    this.#knowEmpty(instance, this.#promises);
+    this.#promises.clear(instance);
+    this.#forgetRows(instance);
+  }
+}

@@ -1,0 +1,152 @@
+/** Defines how invocation statuses and the rows of keyed instances are cached and stored. */
+
+import { bool, decode, encodeShared, field, message, optional } from "#base/wire-codec";
+import type { InvocationId, InvocationStatus, JournalEntry } from "#core/model/index";
+import { objectTimesCodec } from "#core/records/catalogue-codec";
+import { groupedCallsCodec } from "#core/records/group-codec";
+import { invocationIdCodec } from "#core/records/model-codec";
+import { inboxItemCodec, promiseCodec, statusCodec } from "#core/records/row-codec";
+import type { GroupedCalls } from "#core/state-machine/groups/group-row";
+import type { InboxItem, PromiseStatus } from "#core/state-machine/index";
+import type { ObjectTimes } from "#core/state-machine/objects/catalogue";
+import type { CacheBudgets } from "../cache/cache-budgets.ts";
+import { instancePrefix, invocationKey, TABLES, tablePrefix } from "../keys.ts";
+import type { GroupFormat } from "../tables/group-table.ts";
+import type { QueueFormat } from "../tables/queue-table.ts";
+import { rowAssertion } from "../tables/row-assertion.ts";
+import type { RowFollower, RowFormat } from "../tables/row-table.ts";
+import { encodeEndedRow } from "./ended-rows.ts";
+
+/**
+ * The row of a keyed instance. An instance without this row has no lock, no state, no promises and
+ * no calls in groups, so one read is enough to detect a key that was never used.
+ */
+export interface InstanceMetadata {
+  /** Invocation that holds the lock. */
+  readonly owner: InvocationId | undefined;
+  /** True if the instance may have stored state or promises. */
+  readonly hasRows: boolean;
+  readonly times: ObjectTimes | undefined;
+  readonly grouped: GroupedCalls | undefined;
+  /**
+   * Whether the inbox may hold an invocation. Not stored; undefined if that takes a read of the
+   * engine.
+   */
+  readonly hasInbox: boolean | undefined;
+}
+
+type StoredInstance = Omit<InstanceMetadata, "hasInbox">;
+
+const storedInstanceCodec = message<StoredInstance>({
+  owner: optional(1, invocationIdCodec),
+  hasRows: field(2, bool),
+  times: optional(3, objectTimesCodec),
+  grouped: optional(4, groupedCallsCodec),
+});
+
+/** @param takeJournal returns the entries to store in the row of an ended invocation */
+export function invocationFormat(
+  partitionId: number,
+  { invocations: budget }: CacheBudgets,
+  {
+    follower,
+    takeJournal,
+  }: {
+    readonly follower: RowFollower<InvocationStatus> | undefined;
+    takeJournal(id: InvocationId): readonly JournalEntry[] | undefined;
+  },
+): RowFormat<InvocationStatus> {
+  const prefix = tablePrefix(partitionId, TABLES.invocation);
+  const invokedPrefix = tablePrefix(partitionId, TABLES.invoked);
+  return {
+    follower,
+    assert: rowAssertion(partitionId, "invocation"),
+    budget,
+    key: (name) => invocationKey(prefix, name as InvocationId),
+    encode: (value, name) => {
+      const entries = value.kind === "completed" ? takeJournal(name as InvocationId) : undefined;
+      return entries === undefined
+        ? encodeShared(statusCodec, value)
+        : encodeEndedRow(value, entries);
+    },
+    decode: (bytes) => decode(statusCodec, bytes),
+    // Indexes the running invocations, whose attempts a new leader starts.
+    index: {
+      key: (name) => invocationKey(invokedPrefix, name as InvocationId),
+      selects: (status) => status?.kind === "invoked",
+    },
+  };
+}
+
+export function instanceFormat(
+  partitionId: number,
+  { instances: budget }: CacheBudgets,
+  follower: RowFollower<InstanceMetadata>,
+): RowFormat<InstanceMetadata> {
+  const prefix = tablePrefix(partitionId, TABLES.instance);
+  return {
+    follower,
+    assert: rowAssertion(partitionId, "instance"),
+    budget,
+    key: (name) => instancePrefix(prefix, name),
+    encode: (value) => encodeShared(storedInstanceCodec, value),
+    decode: (bytes) => ({ ...decodeInstance(bytes), hasInbox: undefined }),
+    // A lock that was acquired and released between two flushes leaves the row unchanged.
+    isEqual: (left, right) =>
+      left.owner === right.owner &&
+      left.hasRows === right.hasRows &&
+      left.times === right.times &&
+      left.grouped === right.grouped,
+  };
+}
+
+export function decodeInstance(bytes: Uint8Array): StoredInstance {
+  return decode(storedInstanceCodec, bytes);
+}
+
+export function inboxFormat(
+  partitionId: number,
+  { groups: budget }: CacheBudgets,
+): QueueFormat<InboxItem> {
+  const table = tablePrefix(partitionId, TABLES.inbox);
+  return {
+    assert: rowAssertion(partitionId, "inbox"),
+    budget,
+    prefix: (instance) => instancePrefix(table, instance),
+    encode: (value) => encodeShared(inboxItemCodec, value),
+    decode: (bytes) => decode(inboxItemCodec, bytes),
+  };
+}
+
+export function stateFormat(
+  partitionId: number,
+  { groups: budget }: CacheBudgets,
+): GroupFormat<Uint8Array> {
+  const table = tablePrefix(partitionId, TABLES.state);
+  return {
+    assert: rowAssertion(partitionId, "state"),
+    budget,
+    weigh: (value) => value.length,
+    prefix: (instance) => instancePrefix(table, instance),
+    encode: (value) => value,
+    decode: (bytes) => bytes,
+  };
+}
+
+const LISTENER_WEIGHT = 100;
+
+export function promiseFormat(
+  partitionId: number,
+  { groups: budget }: CacheBudgets,
+): GroupFormat<PromiseStatus> {
+  const table = tablePrefix(partitionId, TABLES.promise);
+  return {
+    assert: rowAssertion(partitionId, "promise"),
+    budget,
+    weigh: ({ result, listeners }) =>
+      listeners.length * LISTENER_WEIGHT + (result?.kind === "success" ? result.value.length : 0),
+    prefix: (instance) => instancePrefix(table, instance),
+    encode: (value) => encodeShared(promiseCodec, value),
+    decode: (bytes) => decode(promiseCodec, bytes),
+  };
+}

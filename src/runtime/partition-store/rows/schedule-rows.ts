@@ -1,0 +1,74 @@
+import { type InvocationId, type ScheduleStatus, wakeTimeOf } from "#core/model/index";
+import { scheduleCodec } from "#core/records/schedule-codec";
+import type { ScheduleTable } from "#core/state-machine/index";
+import { CacheBudget } from "../cache/generational-cache.ts";
+import type { CurrentMetadata } from "../metadata/current-metadata.ts";
+import { rowAssertion } from "../tables/row-assertion.ts";
+import { BY_ID, prefixOf, type RowLayout, valuesOf } from "../tables/row-layout.ts";
+import { type RowFormat, RowTable } from "../tables/row-table.ts";
+import type { TableContext } from "../tables/table-registry.ts";
+import { ScheduleSets } from "./schedule-sets.ts";
+
+export const SCHEDULES: RowLayout<InvocationId, ScheduleStatus> = {
+  table: "schedule",
+  ...BY_ID,
+  ...valuesOf(scheduleCodec),
+};
+
+/** The cache is small, since a schedule is needed only when it is due. */
+const CACHED_MAX = 1_024;
+/** A schedule that is due later than this leaves memory, and is read again when it is due. */
+const RESTING_MS = 60_000;
+
+/** The schedules of a partition. */
+export class ScheduleRows implements ScheduleTable {
+  readonly sets = new ScheduleSets();
+  readonly #rows: RowTable<ScheduleStatus>;
+  readonly #metadata: CurrentMetadata;
+
+  constructor({ partitionId, reader, undo, metadata, tables }: TableContext) {
+    const prefix = prefixOf(SCHEDULES, partitionId);
+    const format: RowFormat<ScheduleStatus> = {
+      follower: this.sets,
+      assert: rowAssertion(partitionId, "schedule"),
+      budget: new CacheBudget(CACHED_MAX),
+      key: (name) => SCHEDULES.key(prefix, name as InvocationId),
+      encode: SCHEDULES.encode,
+      decode: SCHEDULES.decode,
+    };
+    this.#rows = tables.add(new RowTable(format, reader, undo));
+    this.#metadata = metadata;
+  }
+
+  get(id: InvocationId): ScheduleStatus | undefined {
+    return this.#rows.get(id);
+  }
+
+  put(id: InvocationId, status: ScheduleStatus): void {
+    this.#rows.put(id, status);
+    if (isResting(status)) this.#rows.release(id);
+  }
+
+  delete(id: InvocationId): void {
+    this.#rows.delete(id);
+  }
+
+  calledUpToMs(): number {
+    return this.#metadata.row.schedulesCalledUpToMs ?? 0;
+  }
+
+  noteDueCall(dueMs: number): void {
+    if (dueMs > this.calledUpToMs()) this.#metadata.change({ schedulesCalledUpToMs: dueMs });
+  }
+
+  /** Loads the schedules that are not in memory, with one read. */
+  preload(ids: readonly InvocationId[]): Promise<void> {
+    return this.#rows.loadMissing(ids);
+  }
+}
+
+/** True if no record will need the schedule for a while. */
+function isResting(status: ScheduleStatus): boolean {
+  const restMs = (wakeTimeOf(status) ?? Infinity) - status.modifiedAtMs;
+  return restMs > RESTING_MS && status.running.length === 0;
+}

@@ -1,0 +1,61 @@
+import { type InvocationId, type ScheduleStatus, scheduleIdOf } from "#core/model/index";
+import type { RowFollower, WrittenRow } from "../tables/row-table.ts";
+
+/**
+ * An index of schedules by set. It costs nothing until the first query, which reads all schedules
+ * once. After that it follows the writes.
+ */
+export class ScheduleSets implements RowFollower<ScheduleStatus> {
+  /** The set of each schedule, by id. Undefined until the first query. */
+  #setOf: Map<InvocationId, string> | undefined;
+  readonly #members = new Map<string, Set<InvocationId>>();
+  #reading: Promise<void> | undefined;
+
+  get isFollowing(): boolean {
+    return this.#setOf !== undefined;
+  }
+
+  onWritten({ name, value }: WrittenRow<ScheduleStatus>): void {
+    this.#note(name as InvocationId, value?.definition.set);
+  }
+
+  /**
+   * Returns the schedules of a set, perhaps including some that left it during the initial read.
+   * @param schedules flushes the store, and lists all stored schedules
+   */
+  async read(
+    set: string,
+    schedules: () => AsyncIterable<ScheduleStatus>,
+  ): Promise<readonly InvocationId[]> {
+    this.#setOf ??= new Map();
+    this.#reading ??= this.#readAll(schedules()).catch((error: unknown) => {
+      this.#reading = undefined;
+      throw error;
+    });
+    await this.#reading;
+    return [...(this.#members.get(set) ?? [])].sort();
+  }
+
+  async #readAll(schedules: AsyncIterable<ScheduleStatus>): Promise<void> {
+    for await (const { definition } of schedules) {
+      const id = scheduleIdOf(definition.name);
+      // An entry from a concurrent write is newer, so keep it.
+      if (this.#setOf?.has(id) === false) this.#note(id, definition.set);
+    }
+  }
+
+  #note(id: InvocationId, set: string | undefined): void {
+    const before = this.#setOf?.get(id);
+    if (before === set) return;
+    if (before !== undefined) {
+      const left = this.#members.get(before);
+      left?.delete(id);
+      if (left?.size === 0) this.#members.delete(before);
+    }
+    this.#setOf?.delete(id);
+    if (set === undefined) return;
+    this.#setOf?.set(id, set);
+    const members = this.#members.get(set) ?? new Set();
+    this.#members.set(set, members.add(id));
+  }
+}

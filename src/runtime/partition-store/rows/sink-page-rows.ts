@@ -1,0 +1,56 @@
+import type { ResponseSink } from "#core/model/index";
+import { type StoredSinkPage, sinkPageCodec } from "#core/records/row-codec";
+import type { SinkPageTable } from "#core/state-machine/index";
+import { CacheBudget } from "../cache/generational-cache.ts";
+import type { CurrentMetadata } from "../metadata/current-metadata.ts";
+import { type RowAssertion, rowAssertion } from "../tables/row-assertion.ts";
+import { BY_NUMBER, prefixOf, type RowLayout, valuesOf } from "../tables/row-layout.ts";
+import { type RowFormat, RowTable } from "../tables/row-table.ts";
+import type { TableContext } from "../tables/table-registry.ts";
+
+export const SINK_PAGES: RowLayout<number, StoredSinkPage> = {
+  table: "sinkPage",
+  ...BY_NUMBER,
+  ...valuesOf(sinkPageCodec),
+};
+
+/** The cache is small, since each page is read only once. */
+const CACHED_MAX = 1_024;
+
+/** Sinks that did not fit into the row of the invocation or promise that they wait for. */
+export class SinkPageRows implements SinkPageTable {
+  readonly #rows: RowTable<StoredSinkPage>;
+  readonly #metadata: CurrentMetadata;
+  readonly #assert: RowAssertion;
+
+  constructor({ partitionId, reader, undo, metadata, tables }: TableContext) {
+    const prefix = prefixOf(SINK_PAGES, partitionId);
+    const format: RowFormat<StoredSinkPage> = {
+      assert: rowAssertion(partitionId, "sinkPage"),
+      budget: new CacheBudget(CACHED_MAX),
+      key: (name) => SINK_PAGES.key(prefix, Number(name)),
+      encode: SINK_PAGES.encode,
+      decode: SINK_PAGES.decode,
+    };
+    this.#rows = tables.add(new RowTable(format, reader, undo));
+    this.#metadata = metadata;
+    this.#assert = rowAssertion(partitionId, "sequence");
+  }
+
+  get(page: number): readonly ResponseSink[] {
+    const stored = this.#rows.get(`${page}`);
+    this.#assert(stored !== undefined, "a page of sinks is there until it is answered", page);
+    return (stored as StoredSinkPage).sinks;
+  }
+
+  add(page: number, sinks: readonly ResponseSink[]): void {
+    // The number is new, so nothing can be stored under it.
+    this.#metadata.assertNewest(page);
+    this.#rows.markAbsent(`${page}`);
+    this.#rows.put(`${page}`, { sinks });
+  }
+
+  delete(page: number): void {
+    this.#rows.delete(`${page}`);
+  }
+}

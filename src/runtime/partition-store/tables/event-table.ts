@@ -1,0 +1,39 @@
+import { encodeShared } from "#base/wire-codec";
+import type { InvocationId } from "#core/model/index";
+import { storedEventCodec } from "#core/records/row-codec";
+import type { StoredEvent } from "#core/state-machine/index";
+import { invocationKey, numberedKey, prefixEnd, TABLES, tablePrefix } from "../keys.ts";
+import { rowAssertion } from "./row-assertion.ts";
+import type { UndoLog } from "./undo-log.ts";
+import { WriteOnlyTable } from "./write-only-table.ts";
+
+/** Up to this many rows are deleted one by one. More are deleted as a range. */
+const REMOVED_ONE_BY_ONE_MAX = 1_024;
+
+/** The events of invocations that are not in their journals, numbered per invocation. */
+export class EventTable extends WriteOnlyTable {
+  readonly #prefix: Uint8Array;
+
+  constructor(partitionId: number, undo: UndoLog) {
+    super(undo, rowAssertion(partitionId, "event"));
+    this.#prefix = tablePrefix(partitionId, TABLES.event);
+  }
+
+  append(id: InvocationId, index: number, event: StoredEvent): void {
+    const key = () => numberedKey(this.#prefix, id, index);
+    this.add(`${id}/${index}`, key, () => encodeShared(storedEventCodec, event));
+  }
+
+  /** Removes all `count` events of an invocation. */
+  removeAll(id: InvocationId, count: number): void {
+    if (count > REMOVED_ONE_BY_ONE_MAX) {
+      const start = invocationKey(this.#prefix, id);
+      const isInside = (name: string) => name.startsWith(`${id}/`);
+      this.removeRange({ start, end: prefixEnd(start) }, isInside);
+      return;
+    }
+    for (let index = 0; index < count; index++) {
+      this.remove(`${id}/${index}`, () => numberedKey(this.#prefix, id, index));
+    }
+  }
+}

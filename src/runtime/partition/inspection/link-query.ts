@@ -1,0 +1,90 @@
+/** Queries the leader for the state of the invocation that a signed link refers to. */
+import { createHash } from "node:crypto";
+import { bool, field, message, optional, string, uint, word } from "#base/wire-codec";
+import type { InvocationId, InvocationResult } from "#core/model/index";
+import { invocationIdCodec } from "#core/records/model-codec";
+import { type AwaitedState, resultOfAwaited, stateOfAwaited } from "#core/state-machine/index";
+import { checkId } from "../routing/incoming-check.ts";
+import { type LeaderQuery, type PartitionQueryRequest, requireLeader } from "./leader-query.ts";
+import { type EndedWait, findEndedWait } from "./link-wait.ts";
+
+export interface LinkSubject {
+  readonly invocationId: InvocationId;
+  /** The index of an awakeable. */
+  readonly signal: number | undefined;
+  readonly promise: string | undefined;
+}
+
+export interface LinkRequest extends LinkSubject {
+  /** Creation time of the link. If set, the leader computes `endedWait`. */
+  readonly madeAtMs?: number | undefined;
+  /**
+   * `digestOfResult` of the result submitted through the link. If set, the leader computes
+   * `isRepeat`.
+   */
+  readonly digest?: string | undefined;
+}
+
+/**
+ * The state of a link's target. Leaders of earlier versions omit some or all of the members after
+ * `createdAtMs`.
+ */
+export interface LinkStatus {
+  readonly state: AwaitedState;
+  /** Time at which the invocation was accepted; undefined if it does not exist. */
+  readonly createdAtMs: number | undefined;
+  /** `scope`, `service` and `key` describe the invocation's target. */
+  readonly scope: string | undefined;
+  readonly service: string | undefined;
+  readonly key: string | undefined;
+  /** True if the awakeable or promise was already completed with exactly this result. */
+  readonly isRepeat: boolean | undefined;
+  readonly endedWait: EndedWait | undefined;
+}
+
+export const LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkRequest, LinkStatus> = {
+  service: "partition.link",
+  request: message({
+    partitionId: field(1, uint),
+    invocationId: field(2, invocationIdCodec),
+    signal: optional(3, uint),
+    promise: optional(4, string),
+    madeAtMs: optional(5, uint),
+    digest: optional(6, string),
+  }),
+  answer: message({
+    state: field(1, word("open", "answered", "ended", "unknown")),
+    createdAtMs: optional(2, uint),
+    scope: optional(3, string),
+    service: optional(4, string),
+    key: optional(5, string),
+    isRepeat: optional(6, bool),
+    endedWait: optional(7, word("left", "busy")),
+  }),
+  async find(request, context) {
+    const { invocationId, madeAtMs, digest } = request;
+    const { processor } = context;
+    checkId(invocationId);
+    await requireLeader(processor).confirm();
+    const endedWait =
+      madeAtMs === undefined ? undefined : await findEndedWait(request, madeAtMs, context);
+    const { state, metadata } = await processor.store.readStored((stored) => ({
+      state: stateOfAwaited(stored, request),
+      metadata: stored.invocations.get(invocationId)?.metadata,
+    }));
+    const mayRepeat = digest !== undefined && state !== "open";
+    const result = mayRepeat
+      ? await processor.store.read((decrypted) => resultOfAwaited(decrypted, request))
+      : undefined;
+    const { scope, service, key } = metadata?.target ?? {};
+    const isRepeat = result && digestOfResult(result) === digest;
+    return { state, createdAtMs: metadata?.createdAtMs, scope, service, key, isRepeat, endedWait };
+  },
+};
+
+/** Hashes a result, so that nodes can compare it without sending its body twice. */
+export function digestOfResult(result: InvocationResult): string {
+  const digest = createHash("sha256").update(result.kind);
+  if (result.kind === "success") return digest.update(result.value).digest("base64");
+  return digest.update(`${result.failure.code} ${result.failure.message}`).digest("base64");
+}

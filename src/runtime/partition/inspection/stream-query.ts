@@ -1,0 +1,190 @@
+/** Reads a stream, from the local replica or through a query to the leader. */
+import type { Clock, Scheduler } from "#base/clock";
+import {
+  bool,
+  type Codec,
+  field,
+  message,
+  optional,
+  repeated,
+  string,
+  uint,
+  union,
+  variant,
+  word,
+} from "#base/wire-codec";
+import type {
+  InvocationId,
+  StreamAddress,
+  StreamExpiry,
+  StreamOffset,
+  StreamRefusal,
+} from "#core/model/index";
+import { invocationIdCodec } from "#core/records/model-codec";
+import {
+  streamAddressCodec,
+  streamChunkCodec,
+  streamOffsetCodec,
+  streamRefusalCase,
+} from "#core/records/stream-codec";
+import {
+  type ChunkPage,
+  readPage,
+  type StreamView,
+  unknownOffsetRefusal,
+} from "#core/state-machine/streams/read-page";
+import { notFound } from "#core/state-machine/streams/stream-edit";
+import { isExpired } from "#core/state-machine/streams/stream-rows";
+import type { PartitionStore } from "#runtime/partition-store/index";
+import { aborted } from "../leadership/refusals.ts";
+import { checkId } from "../routing/incoming-check.ts";
+import { type LeaderQuery, type PartitionQueryRequest, requireLeader } from "./leader-query.ts";
+
+export interface StreamReadRequest {
+  readonly id: InvocationId;
+  readonly address: StreamAddress;
+  /** Without an offset, the read begins at `edge`. */
+  readonly offset: StreamOffset | undefined;
+  readonly edge: "start" | "now";
+  readonly view: StreamView;
+  readonly bytesMax: number;
+  /** Longest wait for messages if there is nothing to read. */
+  readonly waitMs: number;
+  /**
+   * `born` of the previous page. It keeps the reader on that stream, rather than a later stream
+   * with the same name.
+   */
+  readonly born: number | undefined;
+  /** Starts at this append instead of `offset`, without checking the offset's hash. */
+  readonly position?: number | undefined;
+}
+
+/** Metadata of a stream that readers receive with each page. */
+export interface StreamMetadata extends StreamExpiry {
+  readonly contentType: string;
+  readonly born: number;
+  readonly touchedAtMs: number;
+}
+
+/** A page of a stream, with contents as they are stored (possibly encrypted). */
+export type StoredStreamPage = ChunkPage & StreamMetadata;
+
+const APPENDS_MAX = 4_096;
+
+const answerCodec: Codec<StoredStreamPage | StreamRefusal> = union<
+  StoredStreamPage | StreamRefusal
+>({
+  page: variant(1, {
+    from: field(1, streamOffsetCodec),
+    chunks: repeated(2, streamChunkCodec),
+    next: field(3, streamOffsetCodec),
+    isUpToDate: field(4, bool),
+    isAtEnd: field(5, bool),
+    contentType: field(6, string),
+    born: field(7, uint),
+    touchedAtMs: field(8, uint),
+    ttlMs: optional(9, uint),
+    expiresAtMs: optional(10, uint),
+  }),
+  refused: streamRefusalCase,
+});
+
+export const STREAM_QUERY: LeaderQuery<
+  PartitionQueryRequest & StreamReadRequest,
+  StoredStreamPage | StreamRefusal
+> = {
+  service: "partition.stream",
+  request: message({
+    partitionId: field(1, uint),
+    id: field(2, invocationIdCodec),
+    address: field(3, streamAddressCodec),
+    offset: optional(4, streamOffsetCodec),
+    edge: field(5, word("start", "now")),
+    view: field(6, word("all", "committed")),
+    bytesMax: field(7, uint),
+    waitMs: field(8, uint),
+    born: optional(9, uint),
+    position: optional(10, uint),
+  }),
+  answer: answerCodec,
+  async find(request, { processor, node, signal }) {
+    checkId(request.id);
+    const { clock, scheduler } = node;
+    const read = () => readStream(processor.store, request, { clock, scheduler, signal });
+    const leader = requireLeader(processor);
+    // Messages are never retracted, so a continuing reader needs leadership confirmed only for a
+    // refusal.
+    if (request.born !== undefined) {
+      const answer = await read();
+      if (answer.kind === "page") return answer;
+    }
+    await leader.confirm();
+    return await read();
+  },
+};
+
+export interface StreamReadContext {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly signal: AbortSignal | undefined;
+}
+
+/**
+ * Reads a page from any replica. Rejects with `REQUEST_ABORTED` if the signal ends a wait, and with
+ * `PARTITION_NOT_LEADER` if the replica is closed meanwhile.
+ */
+export async function readStream(
+  store: PartitionStore,
+  request: StreamReadRequest,
+  world: StreamReadContext,
+): Promise<StoredStreamPage | StreamRefusal> {
+  const untilMs = world.clock.monotonicMs() + request.waitMs;
+  for (let current = request; ; ) {
+    // Watch before reading, since the read may wait for the disk and miss an append.
+    const { promise: changed, resolve } = Promise.withResolvers<void>();
+    const unwatch = request.waitMs > 0 ? store.streams.watch(request.id, resolve) : undefined;
+    try {
+      const read = readNow(store, current, world.clock);
+      const answer = read instanceof Promise ? await read : read;
+      store.reader.requireOpen();
+      const leftMs = untilMs - world.clock.monotonicMs();
+      if (answer.kind !== "page" || answer.chunks.length > 0 || answer.isAtEnd) return answer;
+      if (leftMs <= 0) return answer;
+      current = { ...request, offset: answer.from, born: answer.born };
+      await waitFor({ changed, end: resolve, leftMs }, world);
+    } finally {
+      unwatch?.();
+    }
+  }
+}
+
+async function waitFor(
+  { changed, end, leftMs }: { changed: Promise<void>; end: () => void; leftMs: number },
+  { scheduler, signal }: StreamReadContext,
+): Promise<void> {
+  if (signal?.aborted !== true) {
+    const timer = scheduler.after(leftMs, end);
+    signal?.addEventListener("abort", end);
+    await changed;
+    timer.cancel();
+    signal?.removeEventListener("abort", end);
+  }
+  if (signal?.aborted === true) throw aborted();
+}
+
+function readNow(store: PartitionStore, request: StreamReadRequest, clock: Clock) {
+  const { id, address, offset, edge, view, bytesMax, position } = request;
+  const query = store.streams.reader<StoredStreamPage | StreamRefusal>(id, (head, fetch) => {
+    if (head === undefined || isExpired(head, clock.nowMs())) return notFound(address);
+    const { contentType, born, touchedAtMs, ttlMs, expiresAtMs } = head;
+    if (born !== (request.born ?? born)) return unknownOffsetRefusal(head);
+    const isKept =
+      position !== undefined && position >= head.start.position && position < head.end.position;
+    const [chunk] = isKept ? fetch({ from: position, to: position + 1, bytesMax: 1 }) : [];
+    const from = position === undefined ? (offset ?? edge) : { position, hash: chunk?.before ?? 0 };
+    const page = readPage(head, { from, view, bytesMax, appendsMax: APPENDS_MAX }, fetch);
+    if (page.kind !== "page") return page;
+    return Object.assign(page, { contentType, born, touchedAtMs, ttlMs, expiresAtMs });
+  });
+  return store.readStored(query);
+}

@@ -1,0 +1,68 @@
+/** Reads what a call waits for in its group, from the group's coordinator partition. */
+import { type InvocationId, partitionKeyOf, withUuid } from "#core/model/index";
+import type { Group } from "#core/state-machine/index";
+import { GROUPS } from "#runtime/partition-store/rows/group-rows";
+import type { CoordinatorReader } from "./level-use.ts";
+
+/** A call that waits in a group, with the id of the group's row. */
+export interface GroupWaiter {
+  readonly id: InvocationId;
+  readonly homeId: InvocationId;
+}
+
+export interface GroupWait {
+  /**
+   * The call that runs, or will run, on behalf of this call or ahead of it. Undefined for an open
+   * batch.
+   */
+  readonly runner: InvocationId | undefined;
+  /**
+   * Time at which a debounce or batch runs, unless more calls arrive. Undefined once it has begun.
+   */
+  readonly dueMs: number | undefined;
+}
+
+/** Most rows that are searched for the runs of one debounce or batch. */
+const RUNS_MAX = 200;
+
+/**
+ * Returns what each call waits for in its group, by call id. Omits calls that their group does not
+ * list.
+ */
+export async function readGroupWaits(
+  coordinator: CoordinatorReader,
+  waiters: readonly GroupWaiter[],
+): Promise<readonly (readonly [InvocationId, GroupWait])[]> {
+  const waits: [InvocationId, GroupWait][] = [];
+  for (const [groupId, members] of Map.groupBy(waiters, ({ homeId: groupId }) => groupId)) {
+    const missing = new Set(members.map(({ id }) => id));
+    for await (const { runner, followers, waiting, window } of rowsOf(coordinator, groupId)) {
+      const last = waiting.at(-1);
+      const next = last?.call === undefined ? last?.id : undefined;
+      const wait = { runner: runner?.id ?? next, dueMs: window?.dueMs };
+      for (const { id } of [...followers, ...waiting]) {
+        if (missing.delete(id)) waits.push([id, wait]);
+      }
+      if (missing.size === 0) break;
+    }
+  }
+  return waits;
+}
+
+/**
+ * Yields a group's row, then the rows with the same partition key. A debounce or batch moves to
+ * such a separate row when it closes.
+ */
+async function* rowsOf(
+  coordinator: CoordinatorReader,
+  groupId: InvocationId,
+): AsyncIterable<Group> {
+  const own = await coordinator.read(({ groups }) => groups.get(groupId));
+  if (own !== undefined) yield own;
+  let count = 0;
+  const first = withUuid(groupId, new Uint8Array(16));
+  for await (const [id, group] of (await coordinator.tables()).scan(GROUPS, first)) {
+    if (count++ === RUNS_MAX || partitionKeyOf(id) !== partitionKeyOf(groupId)) return;
+    yield group;
+  }
+}

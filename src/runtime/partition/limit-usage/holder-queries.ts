@@ -1,0 +1,183 @@
+/**
+ * Queries coordinator partitions for the holders of their slots and the runners of their groups,
+ * and then queries what those calls are doing.
+ */
+import type { SlotHolder } from "#core/api-types/limit-usage";
+import { formatTarget, formatTime, type InvocationId } from "#core/model/index";
+import { type LimitLevel, ruledLevels } from "#core/state-machine/flow-control/levels";
+import { blockName } from "#core/state-machine/flow-control/limit-tables";
+import { hasFairQueueing } from "#core/state-machine/flow-control/slots-and-rules";
+import { coordinatorOf } from "#core/state-machine/flow-control/tickets";
+import { askLeader, type Inspector, type PartitionInspection } from "../inspection/inspectors.ts";
+import { type CallContext, type CallQuery, type CallStatus, readCalls } from "./call-status.ts";
+import { type GroupWait, type GroupWaiter, readGroupWaits } from "./group-wait.ts";
+import { type LimitCoordinators, queryPages } from "./limit-queries.ts";
+import {
+  type LevelGrants,
+  readDirectGrants,
+  readGrants,
+  readTicketGrants,
+  type SlotGrant,
+} from "./slot-holders.ts";
+
+/** A held slot of one level, as a row for SQL. */
+export interface LimitHolderRow extends Omit<SlotHolder, "doing"> {
+  readonly level: string;
+  readonly rule: string | undefined;
+  readonly call: CallStatus["target"];
+}
+
+/** Whether the client may see the calls of a target. */
+export type IsTargetVisible = (target: CallStatus["target"]) => boolean;
+
+const CALLS = "limits.calls";
+const GRANTS = "limits.grants";
+const TICKET_GRANTS = "limits.ticket-grants";
+const DIRECT_GRANTS = "limits.direct-grants";
+const GROUP_WAITS = "limits.group-places";
+/** The timeout is short, because the results only enrich a view or are requested again soon. */
+const TIMEOUT_MS = 300;
+/** Most tickets that a coordinator reads for one query about holders, over all its levels. */
+const ROWS_MAX = 10_000;
+
+interface GrantQuery {
+  readonly levels: readonly string[];
+  readonly grantsMax: number;
+  /** Omits the levels that have enough slots for all their calls. */
+  readonly onlyFull?: boolean;
+}
+
+export function holderInspectors(context: CallContext): Readonly<Record<string, Inspector>> {
+  return {
+    [CALLS]: (partition, query) => readCalls(partition, query as CallQuery, context),
+    async [GRANTS](coordinator, query) {
+      const { levels: requested, grantsMax, onlyFull } = query as GrantQuery;
+      const levels = await coordinator.read(({ limits }) =>
+        requested.filter((level) => !onlyFull || limits.blocks.get(blockName(level, "slots"))),
+      );
+      const search = { grantsMax, rowsMax: Math.ceil(ROWS_MAX / levels.length) };
+      const found: [string, LevelGrants][] = [];
+      for (const level of levels) found.push([level, await readGrants(coordinator, level, search)]);
+      return found;
+    },
+    [TICKET_GRANTS]: (coordinator, after) => readTicketGrants(coordinator, after as string),
+    [DIRECT_GRANTS]: (coordinator, after) => readDirectGrants(coordinator, after as string),
+    [GROUP_WAITS]: (coordinator, waiters) =>
+      readGroupWaits(coordinator, waiters as readonly GroupWaiter[]),
+  };
+}
+
+/**
+ * Sends each partition its items, and concatenates the results. Rejects if any partition fails to
+ * respond.
+ */
+async function queryEach<Item, Row>(
+  partitions: Pick<PartitionInspection, "inspect" | "partitionOf">,
+  { name, items }: { readonly name: string; readonly items: readonly Item[] },
+  ownerOf: (item: Item) => InvocationId,
+  requestOf: (items: readonly Item[]) => unknown,
+): Promise<readonly Row[]> {
+  const byPartition = Map.groupBy(items, (item) => partitions.partitionOf(ownerOf(item)));
+  const answers = Array.from(byPartition, async ([partitionId, own]) => {
+    const inspection = { partitionId, name, request: requestOf(own), leaderTimeoutMs: TIMEOUT_MS };
+    return await askLeader<readonly Row[]>(partitions, inspection);
+  });
+  return (await Promise.all(answers)).flat();
+}
+
+/** Queries the status of calls in any partition. Omits calls that have ended. */
+export async function queryCalls(
+  partitions: PartitionInspection,
+  { ids, isBrief }: CallQuery,
+): Promise<ReadonlyMap<InvocationId, CallStatus>> {
+  const calls = await queryEach<InvocationId, CallStatus>(
+    partitions,
+    { name: CALLS, items: [...new Set(ids)] },
+    (id) => id,
+    (own) => ({ ids: own, isBrief }),
+  );
+  return new Map(calls.map((call) => [call.id, call]));
+}
+
+export async function queryGrants(
+  partitions: Pick<PartitionInspection, "inspect" | "partitionOf">,
+  query: GrantQuery,
+): Promise<ReadonlyMap<string, LevelGrants>> {
+  const requested = { name: GRANTS, items: query.levels };
+  return new Map(
+    await queryEach(partitions, requested, coordinatorOf, (own) => ({ ...query, levels: own })),
+  );
+}
+
+export async function queryGroupWaits(
+  partitions: PartitionInspection,
+  waiters: readonly GroupWaiter[],
+): Promise<ReadonlyMap<InvocationId, GroupWait>> {
+  return new Map(
+    await queryEach(
+      partitions,
+      { name: GROUP_WAITS, items: waiters },
+      ({ homeId: groupId }) => groupId,
+      (own) => own,
+    ),
+  );
+}
+
+/**
+ * Returns some holders of each level, with what they are doing. Omits calls that the client may not
+ * see.
+ */
+export async function queryHolders(
+  partitions: PartitionInspection,
+  query: GrantQuery,
+  isSeen: IsTargetVisible,
+): Promise<ReadonlyMap<string, readonly SlotHolder[]>> {
+  const found = [...(await queryGrants(partitions, query))];
+  const ids = found.flatMap(([, { grants }]) => grants.map(({ invocationId }) => invocationId));
+  const calls = await queryCalls(partitions, { ids, isBrief: false });
+  const holdersOf = ({ grants }: LevelGrants) =>
+    grants.flatMap((grant) => {
+      const call = calls.get(grant.invocationId);
+      return call && isSeen(call.target)
+        ? { ...holderOf(grant, call), doing: call.doing ?? "" }
+        : [];
+    });
+  return new Map(found.map(([level, grants]) => [level, holdersOf(grants)]));
+}
+
+/** Yields every slot that is held. Yields no page unless the rules use fair turns. */
+export async function* scanHolders(
+  partitions: LimitCoordinators,
+): AsyncIterable<readonly LimitHolderRow[]> {
+  const rules = partitions.rules.known ?? [];
+  for (const name of hasFairQueueing(rules) ? [TICKET_GRANTS, DIRECT_GRANTS] : []) {
+    for await (const grants of queryPages<SlotGrant>(
+      partitions,
+      name,
+      partitions.allPartitionIds,
+    )) {
+      const ids = grants.map(({ invocationId }) => invocationId);
+      const calls = await queryCalls(partitions, { ids, isBrief: true });
+      yield grants.flatMap((grant) => {
+        const call = calls.get(grant.invocationId);
+        if (call === undefined) return [];
+        return grant.levels.map((level) => {
+          const { rule } = ruledLevels(rules, level).at(-1) as LimitLevel;
+          return { ...holderOf(grant, call), level, rule: rule?.pattern, call: call.target };
+        });
+      });
+    }
+  }
+}
+
+/** Describes a holder. A grant that has not reached the call yet counts as an ordinary slot. */
+function holderOf({ number, sinceMs }: SlotGrant, { id, target, holds }: CallStatus) {
+  const { kind = "slot", leaseUntilMs } = holds.find((held) => held.number === number) ?? {};
+  return {
+    id,
+    target: formatTarget(target),
+    kind,
+    since: sinceMs === undefined ? null : formatTime(sinceMs),
+    lease_until: leaseUntilMs === undefined ? null : formatTime(leaseUntilMs),
+  };
+}

@@ -1,0 +1,187 @@
+/** Queries to the coordinator partitions of limits, and the inspectors that handle them. */
+import type { Clock } from "#base/clock";
+import type { LevelUse, LimitQueuePosition } from "#core/api-types/limit-usage";
+import { ServerError } from "#core/errors/index";
+import type { InvocationId } from "#core/model/index";
+import {
+  type QueuedTicket,
+  type QueuePosition,
+  ticketName,
+} from "#core/state-machine/flow-control/limit-tables";
+import { hasFairQueueing } from "#core/state-machine/flow-control/slots-and-rules";
+import {
+  coordinatorOf,
+  levelsOf,
+  rootOf,
+  type Ticket,
+} from "#core/state-machine/flow-control/tickets";
+import type { PartitionRule, PartitionState } from "#core/state-machine/index";
+import { QUEUED } from "#runtime/partition-store/rows/limit-rows";
+import { askLeader, type Inspector, type PartitionInspection } from "../inspection/inspectors.ts";
+import { type CoordinatorReader, readLevels, type UsagePage } from "./level-use.ts";
+import { QueueForecast } from "./queue-forecast.ts";
+import { estimateTicketWait, type ForecastContext } from "./ticket-wait.ts";
+
+/** A call, a retry or a permit that waits for a limit. */
+export interface LimitWaitRow extends LimitQueuePosition {
+  readonly invocationId: InvocationId;
+  readonly limit: string;
+  readonly priority: number;
+  readonly sinceMs: number;
+}
+
+/** Queries the coordinator partitions of limits. The rules determine which partitions those are. */
+export type LimitCoordinators = PartitionInspection & {
+  readonly rules: { readonly known: readonly PartitionRule[] | undefined };
+};
+
+const LEVELS = "limits.levels";
+const WAITS = "limits.waits";
+const POSITIONS = "limits.places";
+const WAITS_PER_PAGE = 500;
+/**
+ * The timeout is short: a queue position only enriches the view of an invocation, which must not
+ * wait for a missing leader.
+ */
+const POSITION_TIMEOUT_MS = 300;
+
+export function limitInspectors(clock: Clock): Readonly<Record<string, Inspector>> {
+  const nowMs = () => Math.floor(clock.nowMs());
+  return {
+    [LEVELS]: (coordinator, after) => readLevels(coordinator, after as string, nowMs()),
+    [WAITS]: (coordinator, after) => readWaits(coordinator, after as string, nowMs()),
+    [POSITIONS]: ({ read }, names) =>
+      read((state) => readPositions(state, names as string[], nowMs())),
+  };
+}
+
+function forecastContextFor(
+  state: PartitionState,
+  tickets: readonly Ticket[],
+  nowMs: number,
+): ForecastContext {
+  state.limits.meters.expect(tickets.flatMap(({ path }) => levelsOf(path)));
+  return { state, nowMs, forecast: new QueueForecast(state, nowMs) };
+}
+
+function rowOf(
+  coordinator: ForecastContext,
+  { ticket, sinceMs, lane: queue, number }: Waiting,
+): LimitWaitRow {
+  const { invocationId, path: limit, priority } = ticket;
+  return {
+    invocationId,
+    limit,
+    priority,
+    sinceMs,
+    ...estimateTicketWait(coordinator, ticket, { lane: queue, number }),
+  };
+}
+
+type Waiting = Pick<QueuedTicket, "ticket" | "sinceMs"> & QueuePosition;
+
+function rowsOf(state: PartitionState, waiting: readonly Waiting[], nowMs: number) {
+  if (waiting.length === 0) return [];
+  const tickets = waiting.map(({ ticket }) => ticket);
+  const coordinator = forecastContextFor(state, tickets, nowMs);
+  return waiting.map((each) => rowOf(coordinator, each));
+}
+
+async function readWaits(
+  coordinator: CoordinatorReader,
+  after: string,
+  nowMs: number,
+): Promise<UsagePage<LimitWaitRow>> {
+  const waiting: Waiting[] = [];
+  let next: string | null = null;
+  for await (const [name, row] of (await coordinator.tables()).scan(QUEUED, after)) {
+    const end = name.lastIndexOf("/");
+    const position = { lane: name.slice(0, end), number: Number(name.slice(end + 1)) };
+    if (waiting.push({ ...row, ...position }) < WAITS_PER_PAGE) continue;
+    next = name;
+    break;
+  }
+  return { rows: await coordinator.read((state) => rowsOf(state, waiting, nowMs)), next };
+}
+
+function readPositions(state: PartitionState, names: readonly string[], nowMs: number) {
+  state.limits.tickets.expect(names);
+  const waiting = names.flatMap((name) => {
+    const row = state.limits.tickets.get(name);
+    return row?.place === undefined ? [] : [{ ...row, ...row.place }];
+  });
+  const rows = rowsOf(state, waiting, nowMs);
+  return waiting.map(({ ticket }, at) => [ticketName(ticket), rows[at]]);
+}
+
+/**
+ * Returns the partitions that can coordinate a limit with a rule. Empty unless the rules use fair
+ * turns.
+ */
+export function coordinatorPartitions(coordinators: LimitCoordinators): readonly number[] {
+  const rules = coordinators.rules.known ?? [];
+  if (!hasFairQueueing(rules)) return [];
+  const roots = rules.flatMap((rule) => (rule.kind === "limit" ? [rootOf(rule.pattern)] : []));
+  if (roots.includes("*")) return coordinators.allPartitionIds;
+  return [...new Set(roots.map((root) => coordinators.partitionOf(coordinatorOf(root))))];
+}
+
+export async function* queryPages<Row>(
+  coordinators: LimitCoordinators,
+  name: string,
+  partitionIds: readonly number[],
+): AsyncIterable<readonly Row[]> {
+  for (const partitionId of partitionIds) {
+    for (let after: string | null = ""; after !== null; ) {
+      const page: UsagePage<Row> = await askLeader(coordinators, {
+        partitionId,
+        name,
+        request: after,
+      });
+      yield page.rows;
+      after = page.next;
+    }
+  }
+}
+
+/**
+ * Yields all levels in use, even those without a rule. Yields no page unless the rules use fair
+ * turns.
+ */
+export function scanLevels(coordinators: LimitCoordinators): AsyncIterable<readonly LevelUse[]> {
+  return queryPages(
+    coordinators,
+    LEVELS,
+    hasFairQueueing(coordinators.rules.known ?? []) ? coordinators.allPartitionIds : [],
+  );
+}
+
+export function scanWaits(coordinators: LimitCoordinators): AsyncIterable<readonly LimitWaitRow[]> {
+  return queryPages(coordinators, WAITS, coordinatorPartitions(coordinators));
+}
+
+/**
+ * Returns why and how long each ticket waits, by `ticketName`. Omits tickets that no longer wait,
+ * and tickets whose coordinator does not respond.
+ */
+export async function queryTicketPositions(
+  coordinators: PartitionInspection,
+  tickets: readonly Ticket[],
+): Promise<ReadonlyMap<string, LimitWaitRow>> {
+  const byCoordinator = Map.groupBy(tickets, ({ path }) =>
+    coordinators.partitionOf(coordinatorOf(path)),
+  );
+  const responses = Array.from(byCoordinator, async ([partitionId, members]) => {
+    const query = { partitionId, name: POSITIONS, request: members.map(ticketName) };
+    try {
+      return await askLeader<[string, LimitWaitRow][]>(coordinators, {
+        ...query,
+        leaderTimeoutMs: POSITION_TIMEOUT_MS,
+      });
+    } catch (error) {
+      if (error instanceof ServerError) return [];
+      throw error;
+    }
+  });
+  return new Map((await Promise.all(responses)).flat());
+}

@@ -1,0 +1,174 @@
+/**
+ * Estimates how many tickets are granted before a given ticket, from the weights and lengths of the
+ * other queues.
+ */
+
+import {
+  AGAIN_WEIGHT,
+  weightOfClass,
+} from "#core/state-machine/flow-control/coordinator/fair-queueing";
+import {
+  kindOfQueue,
+  PATH_END_MARK,
+  pathOfNode,
+  readClass,
+  readTag,
+} from "#core/state-machine/flow-control/coordinator/queue-names";
+import { ruledLevels } from "#core/state-machine/flow-control/levels";
+import { blockName, type QueuePosition } from "#core/state-machine/flow-control/limit-tables";
+import { levelsOf } from "#core/state-machine/flow-control/tickets";
+import type { PartitionState } from "#core/state-machine/index";
+
+interface Sibling {
+  readonly name: string;
+  readonly waiting: number;
+  readonly weight: number;
+}
+
+/** The children of a node in the queue tree, in the order in which their queues will be empty. */
+class Siblings {
+  readonly all: readonly Sibling[];
+  /**
+   * Running sums per index: the tickets of all earlier siblings, and the weights from that sibling
+   * on.
+   */
+  readonly #waitingBefore = [0];
+  readonly #weightFrom: number[] = [];
+
+  constructor(siblings: readonly Sibling[]) {
+    this.all = siblings.toSorted((a, b) => a.waiting / a.weight - b.waiting / b.weight);
+    let weight = siblings.reduce((sum, each) => sum + each.weight, 0);
+    for (const each of this.all) {
+      this.#waitingBefore.push((this.#waitingBefore.at(-1) as number) + each.waiting);
+      this.#weightFrom.push(weight);
+      weight -= each.weight;
+    }
+  }
+
+  /**
+   * Returns how many tickets all siblings are granted while a sibling of weight 1 is served
+   * `rounds` times.
+   */
+  servedIn(rounds: number): number {
+    let [low, high] = [0, this.all.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      const { waiting, weight } = this.all[middle] as Sibling;
+      if (waiting / weight <= rounds) low = middle + 1;
+      else high = middle;
+    }
+    return (this.#waitingBefore[low] as number) + rounds * (this.#weightFrom[low] ?? 0);
+  }
+}
+
+interface Tree {
+  /**
+   * The children of each node. Their counts exclude deferred tickets, which all other tickets
+   * overtake.
+   */
+  readonly children: ReadonlyMap<string, Siblings>;
+  /** Number of deferred tickets at or below each node. */
+  readonly deferred: ReadonlyMap<string, number>;
+}
+
+function isDeferred(queue: string): boolean {
+  return readTag(queue)?.unit !== undefined;
+}
+
+/**
+ * A tree with more nodes than this is cached briefly, since pages and lists query it repeatedly.
+ */
+const FRESH_NODES_MAX = 200;
+const KEPT_MS = 2_000;
+const trees = new WeakMap<object, { readonly tree: Tree; readonly atMs: number }>();
+
+/**
+ * Computes queue positions without counting tickets. A ticket's number gives its position in its
+ * own queue. At each level above, the siblings are served in proportion to their weights until they
+ * are empty, which adds the tickets that go first.
+ */
+export class QueueForecast {
+  readonly #state: PartitionState;
+  readonly #tree: Tree;
+
+  constructor(state: PartitionState, nowMs: number) {
+    this.#state = state;
+    const { nodes } = state.limits;
+    const kept = nodes.rows.size > FRESH_NODES_MAX ? trees.get(nodes) : undefined;
+    const isFresh = kept !== undefined && Math.abs(nowMs - kept.atMs) < KEPT_MS;
+    this.#tree = isFresh ? kept.tree : this.#readTree();
+    if (!isFresh) trees.set(nodes, { tree: this.#tree, atMs: nowMs });
+  }
+
+  /** The position of a ticket at each level of its path, from the top; 1 is next. */
+  positionsOf({ lane: queue, number }: QueuePosition): readonly number[] {
+    const row = this.#state.limits.nodes.get(queue);
+    const { first = number, last = number } = row?.lane ?? {};
+    // Assume that the gaps left by removed tickets are spread evenly over the queue.
+    const density = last === first ? 0 : ((row?.waiting ?? 1) - 1) / (last - first);
+    let position = 1 + Math.max(0, number - first) * density;
+    const names = levelsOf(queue);
+    // A deferred ticket goes ahead of other tickets when the next period begins.
+    if (isDeferred(queue)) return levelsOf(pathOfNode(queue)).map(() => Math.round(position));
+    const positions: number[] = [];
+    for (let depth = names.length - 1; depth > 1; depth--) {
+      const [above, name] = names.slice(depth - 1) as [string, string];
+      const served = this.#tree.children.get(above)?.servedIn(position / this.#weightOf(name)) ?? 0;
+      position = this.#isSpent(name) ? position + served : Math.max(position, served);
+      if (!above.endsWith(`/${PATH_END_MARK}`))
+        positions.unshift(this.#withClasses(names, above, position));
+    }
+    return positions;
+  }
+
+  /** Adds the tickets that other priorities have at the level of a node. */
+  #withClasses([root = "", own = ""]: readonly string[], node: string, position: number): number {
+    const rounds = position / this.#weightOf(own);
+    let sum = position;
+    for (const { name, weight } of this.#tree.children.get(root)?.all ?? []) {
+      const other = name + node.slice(own.length);
+      const all = this.#state.limits.nodes.get(other)?.waiting ?? 0;
+      const waiting = Math.max(0, all - (this.#tree.deferred.get(other) ?? 0));
+      if (name !== own) sum += Math.min(waiting, rounds * weight);
+    }
+    return Math.round(sum);
+  }
+
+  #readTree(): Tree {
+    const children = new Map<string, Sibling[]>();
+    const deferred = new Map<string, number>();
+    const { rows } = this.#state.limits.nodes;
+    for (const [queue, { waiting }] of rows) {
+      if (!isDeferred(queue)) continue;
+      for (const name of levelsOf(queue)) deferred.set(name, (deferred.get(name) ?? 0) + waiting);
+    }
+    for (const [name, row] of rows) {
+      const end = name.lastIndexOf("/");
+      const waiting = row.waiting - (deferred.get(name) ?? 0);
+      if (end < 0 || waiting === 0 || this.#isSpent(name)) continue;
+      const siblings = children.get(name.slice(0, end)) ?? [];
+      children.set(name.slice(0, end), siblings);
+      siblings.push({ name, waiting, weight: this.#weightOf(name) });
+    }
+    const sorted = Array.from(children, ([name, all]) => [name, new Siblings(all)] as const);
+    return { children: new Map(sorted), deferred };
+  }
+
+  /** Returns true if a key's budget is spent. Such a key takes no share from its siblings. */
+  #isSpent(name: string): boolean {
+    const components = name.split("/");
+    if (components.length < 3 || components.includes(PATH_END_MARK)) return false;
+    const blockOf = (lack: string) =>
+      this.#state.limits.blocks.get(blockName(pathOfNode(name), lack));
+    return (blockOf("budget") ?? blockOf("units"))?.cause === "budget";
+  }
+
+  #weightOf(name: string): number {
+    const components = name.split("/");
+    if (components.length === 2) return weightOfClass(readClass(components[1] as string));
+    const kind = kindOfQueue(name);
+    if (components.includes(PATH_END_MARK))
+      return kind === "again" || kind === "yielded" ? AGAIN_WEIGHT : 1;
+    return ruledLevels(this.#state.rules(), pathOfNode(name)).at(-1)?.limits.weight ?? 1;
+  }
+}

@@ -1,0 +1,180 @@
+/** Estimates why a ticket waits, and for how long. */
+import type { LimitCause, LimitQueuePosition } from "#core/api-types/limit-usage";
+import { printBudget, printRate } from "#core/model/flow/rate-text";
+import { type Budget, formatTime, type Rate } from "#core/model/index";
+import { opensAtMs } from "#core/state-machine/flow-control/coordinator/back-off";
+import { periodEndMs } from "#core/state-machine/flow-control/coordinator/calendar";
+import { findBlock, readingOf } from "#core/state-machine/flow-control/coordinator/capacity";
+import {
+  backOffOf,
+  burstOf,
+  type MeterReading,
+  neededOf,
+  usedOfRate,
+  useOfBudget,
+  useOfRate,
+} from "#core/state-machine/flow-control/coordinator/meter";
+import { findObstacle } from "#core/state-machine/flow-control/coordinator/obstacles";
+import { readTag } from "#core/state-machine/flow-control/coordinator/queue-names";
+import { type LimitLevel, ruledLevels } from "#core/state-machine/flow-control/levels";
+import {
+  blockName,
+  isTagBlock,
+  type QueuePosition,
+} from "#core/state-machine/flow-control/limit-tables";
+import type { Ticket } from "#core/state-machine/flow-control/tickets";
+import type { PartitionState } from "#core/state-machine/index";
+import type { QueueForecast } from "./queue-forecast.ts";
+
+/** The state of a coordinator partition at one time, from which waits are estimated. */
+export interface ForecastContext {
+  readonly state: PartitionState;
+  readonly nowMs: number;
+  readonly forecast: QueueForecast;
+}
+
+/** One reason why a ticket cannot be granted now. */
+interface Delay {
+  readonly level: LimitLevel;
+  readonly cause: LimitCause;
+  readonly allows: string | null;
+  /** End of the delay; infinite if it cannot be predicted. */
+  readonly untilMs: number;
+  readonly resetsAtMs?: number;
+}
+
+const UNKNOWN = Number.POSITIVE_INFINITY;
+/** No wait is predicted beyond this many periods of a budget, or beyond ten years. */
+const PERIODS_MAX = 100;
+const WAIT_MS_MAX = 10 * 365 * 86_400_000;
+
+/**
+ * Returns the level and cause that delay a ticket longest, with its position and expected start.
+ */
+export function estimateTicketWait(
+  context: ForecastContext,
+  ticket: Ticket,
+  queuePosition: QueuePosition,
+): LimitQueuePosition {
+  const levels = ruledLevels(context.state.rules(), ticket.path);
+  const heldBack = behindPlaceholders(context, ticket, queuePosition);
+  if (heldBack !== undefined) return heldBack;
+  const positions = context.forecast.positionsOf(queuePosition);
+  const delays = levels
+    .flatMap((level) => delaysAt(context, ticket, level, positions[level.depth] ?? 1))
+    .filter(({ untilMs }) => untilMs > context.nowMs);
+  const lastMs = Math.max(context.nowMs, ...delays.map(({ untilMs }) => untilMs));
+  const longest = delays.findLast(({ untilMs }) => untilMs === lastMs);
+  // Prefer a spent budget as the cause: it is more informative than slots that are briefly taken.
+  const spent = lastMs === UNKNOWN ? delays.findLast(({ cause }) => cause === "budget") : undefined;
+  const { level, cause = null, allows = null, resetsAtMs } = spent ?? longest ?? {};
+  const isKnown = longest !== undefined && lastMs - context.nowMs < WAIT_MS_MAX;
+  return {
+    path: level?.path ?? ticket.path,
+    rule: level?.rule?.pattern ?? null,
+    cause,
+    allows,
+    position: positions[level?.depth ?? 0] ?? 1,
+    expected_at: isKnown ? formatTime(Math.ceil(lastMs)) : null,
+    resets_at: resetsAtMs === undefined ? undefined : formatTime(resetsAtMs),
+  };
+}
+
+/**
+ * Describes the wait of a call that placeholders hold back; otherwise returns undefined. While its
+ * scope has a free slot, such a call really waits for the limit that it requests next.
+ */
+function behindPlaceholders(
+  context: ForecastContext,
+  ticket: Ticket,
+  { lane: queue }: QueuePosition,
+): LimitQueuePosition | undefined {
+  const { nextLimit: path } = ticket;
+  if (path === undefined) return undefined;
+  const rules = context.state.rules();
+  const block = findObstacle(context, ticket, ruledLevels(rules, ticket.path));
+  const isHeldBack =
+    block === undefined
+      ? readTag(queue)?.tag.startsWith("next.")
+      : block.cause === "concurrency" && isTagBlock(block);
+  if (isHeldBack !== true) return undefined;
+  const rule = ruledLevels(rules, path).findLast((level) => level.rule)?.rule?.pattern ?? null;
+  const unknown = { cause: null, allows: null, position: null, expected_at: null };
+  return { path, rule, ...unknown, held_in: ticket.path };
+}
+
+function delaysAt(
+  context: ForecastContext,
+  ticket: Ticket,
+  level: LimitLevel,
+  position: number,
+): readonly Delay[] {
+  const delays: Delay[] = [];
+  if (findBlock(context, { ...ticket, charge: [] }, [level]) !== undefined) {
+    const allows = `${level.rule?.concurrency}`;
+    delays.push({ level, cause: "concurrency", allows, untilMs: UNKNOWN });
+  }
+  if (!level.isMetered || ticket.charge.length === 0) return delays;
+  const reading = readingOf(context, level);
+  for (const rate of level.limits.rates) {
+    const untilMs = rateAllowsAtMs(reading, rate, position, neededOf(ticket.charge, rate));
+    delays.push({ level, cause: "rate", allows: printRate(rate), untilMs });
+  }
+  // With less than 1 % left, the block of a budget also stops the calls that would still fit.
+  const spent = context.state.limits.blocks.get(blockName(level.path, "budget"));
+  for (const budget of ticket.mayOverspend === true ? [] : level.limits.budgets) {
+    const fitsMs = budgetAllowsAtMs(reading, budget, position, neededOf(ticket.charge, budget));
+    const resetsAtMs = useOfBudget(reading, budget).untilMs;
+    const isSpent = spent?.unit === budget.unit && spent.untilMs === resetsAtMs;
+    const untilMs = Math.max(fitsMs, isSpent ? resetsAtMs : 0);
+    delays.push({ level, cause: "budget", allows: printBudget(budget), untilMs, resetsAtMs });
+  }
+  // Whether the back-off lets more calls through depends on the outcome of the first calls.
+  const backOff = backOffOf(reading);
+  if (backOff !== undefined) {
+    const isNext = position <= backOff.allowance;
+    const untilMs = isNext ? backOff.closedUntilMs : UNKNOWN;
+    const isClosed = opensAtMs(backOff) > context.nowMs;
+    if (isClosed) delays.push({ level, cause: "back-off", allows: null, untilMs });
+  }
+  return delays;
+}
+
+/**
+ * Returns the time at which a rate admits the call at a queue position, possibly many periods
+ * ahead.
+ */
+function rateAllowsAtMs(reading: MeterReading, rate: Rate, position: number, cost: number): number {
+  const amount = position * cost;
+  const { count, periodMs } = rate;
+  const { slices, paceMs } = useOfRate(reading, rate);
+  const spread = amount - Math.max(cost, burstOf(rate));
+  const pacedMs = Math.max(paceMs, reading.nowMs) + (spread * periodMs) / count;
+  const periods = Math.ceil(amount / count) - 1;
+  let excess = usedOfRate(reading, rate) + amount - (periods + 1) * count;
+  let freeMs = reading.nowMs;
+  for (const [returnsAtMs, returned] of slices) {
+    if (excess > 0) freeMs = returnsAtMs;
+    excess -= returned;
+  }
+  // The remaining units are granted to calls that are about to start, and return one period later.
+  if (excess > 0) freeMs = reading.nowMs + periodMs;
+  return Math.max(pacedMs, freeMs + periods * periodMs);
+}
+
+/** Returns the start of the period in which a budget admits the call at a queue position. */
+function budgetAllowsAtMs(
+  reading: MeterReading,
+  budget: Budget,
+  position: number,
+  cost: number,
+): number {
+  const { spent, untilMs } = useOfBudget(reading, budget);
+  const later = position - Math.floor(Math.max(0, budget.count - spent) / cost);
+  if (later <= 0) return reading.nowMs;
+  const periods = Math.ceil(later / Math.floor(budget.count / cost));
+  if (periods > PERIODS_MAX || reading.limits.refusesWhenSpent === true) return UNKNOWN;
+  let startMs = untilMs;
+  for (let period = 1; period < periods; period++) startMs = periodEndMs(budget, startMs);
+  return startMs;
+}

@@ -1,0 +1,175 @@
+import { encode } from "#base/wire-codec";
+import {
+  type Future,
+  type InvocationId,
+  type InvocationStatus,
+  invocationIdToBytes,
+  type JournalEntry,
+} from "#core/model/index";
+import { statusCodec } from "#core/records/row-codec";
+import type { InvokerStatus } from "#runtime/invoker/index";
+import {
+  entriesIn,
+  hasEntries,
+  keepsJournal,
+  type NotedState,
+  type PartitionTables,
+  type WrittenRow,
+} from "#runtime/partition-store/index";
+import { attemptStatusCodec } from "../attempt-codec.ts";
+import type { PartitionProcessor } from "../processor.ts";
+import { type AttemptChange, type AttemptSource, AttemptWatch } from "./attempt-watch.ts";
+import { findAwaited } from "./awaited.ts";
+import { ChangeWriter } from "./change-buffer.ts";
+import { encodeIndexRow, WHOLE_ROW_BYTES_MAX } from "./index-rows.ts";
+import { readAwaited } from "./stored-rows.ts";
+
+export interface IndexRowEncoderOptions {
+  /** Source of the attempt status that is encoded with the rows. */
+  readonly attempts: AttemptSource;
+  processor(partitionId: number): Pick<PartitionProcessor, "store"> | undefined;
+  /** Returns the tables of a partition in this node's store. */
+  tables(partitionId: number): PartitionTables;
+  /** Called after each row of an attempt. */
+  onAdded(): void;
+}
+
+const TABLE_PREFIX_BYTES = 3;
+const EMPTY = new Uint8Array(0);
+
+/** Encodes the rows that stores write, and the invokers' attempt status, for the SQL index. */
+export class IndexRowEncoder {
+  readonly #options: IndexRowEncoderOptions;
+  readonly #watch: AttemptWatch;
+  readonly writer = new ChangeWriter();
+
+  constructor(options: IndexRowEncoderOptions) {
+    this.#options = options;
+    this.#watch = new AttemptWatch(options.attempts);
+  }
+
+  onWritten(row: WrittenRow<InvocationStatus>): void {
+    const { name, key, value, before, isNew } = row;
+    // This row replaces the attempt status sent earlier, so the next scan must send it again.
+    if (value?.kind === "invoked") this.#watch.forget(name as InvocationId);
+    else if (!isNew && (value === undefined || value.kind === "completed")) {
+      this.#watch.drop(name as InvocationId);
+    }
+    const partitionId = (key[0] as number) * 256 + (key[1] as number);
+    const future = value?.kind === "suspended" ? value.awaiting : undefined;
+    this.writer.add({
+      kind: value === undefined ? "removed" : isNew ? "new" : "written",
+      partitionId,
+      awaits: this.#awaitedBy(name as InvocationId, partitionId, future),
+      id: key.subarray(TABLE_PREFIX_BYTES),
+      beforeMs: before?.metadata.createdAtMs ?? 0,
+      status: this.#encodeStatus(row, partitionId),
+      attempt: EMPTY,
+    });
+  }
+
+  /**
+   * Encodes a status for the SQL index. The input is sent once, with an invocation's first row,
+   * when its journal is still in memory.
+   */
+  #encodeStatus({ name, value, bytes, before }: WrittenRow<InvocationStatus>, partitionId: number) {
+    if (value === undefined) return bytes;
+    const isShort = bytes.length <= WHOLE_ROW_BYTES_MAX;
+    if (hasEntries(bytes)) return isShort ? bytes : encodeIndexRow(value, entriesIn(bytes)[0]);
+    const isFirst = before?.metadata.createdAtMs !== value.metadata.createdAtMs;
+    const hasInput = isFirst && keepsJournal(value);
+    const input = hasInput ? this.#journalOf(name as InvocationId, partitionId)?.[0] : undefined;
+    return isShort && input === undefined ? bytes : encodeIndexRow(value, input);
+  }
+
+  /** Marks that everything stored up to this state has been reported. */
+  reach(partitionId: number, { index, session }: NotedState): void {
+    const status = Buffer.from(session);
+    const nothing = { id: EMPTY, awaits: 0, attempt: EMPTY };
+    this.writer.add({ kind: "reached", partitionId, beforeMs: index, status, ...nothing });
+  }
+
+  /** Marks all rows reported earlier for the partition as invalid. */
+  reset(partitionId: number): void {
+    this.#watch.forgetAll(partitionId);
+    const nothing = { id: EMPTY, beforeMs: 0, awaits: 0, status: EMPTY, attempt: EMPTY };
+    this.writer.add({ kind: "reset", partitionId, ...nothing });
+  }
+
+  /**
+   * Adds the rows of all attempts that have changed since the last call.
+   *
+   * @param mayGoOn awaited after each page; false means that this encoder is no longer used
+   */
+  async addChangedAttempts(mayGoOn?: () => Promise<boolean>): Promise<void> {
+    for await (const page of this.#watch.changes()) {
+      await this.addAttempts(page);
+      if ((await mayGoOn?.()) === false) return;
+    }
+  }
+
+  async addAttempts(changes: readonly AttemptChange[]): Promise<void> {
+    for (const [partitionId, members] of Map.groupBy(changes, (each) => each.partitionId)) {
+      const store = this.#options.processor(partitionId)?.store;
+      if (store === undefined) continue;
+      const awaits = await this.#readAwaited(members);
+      await store.invocations.preload(members.map(({ invocationId }) => invocationId));
+      for (const { invocationId, status } of members) {
+        // If the row is not stored yet, the next scan reports the attempt.
+        const row = store.invocations.getIfStored(invocationId);
+        if (row?.kind !== "invoked") continue;
+        this.writer.add({
+          kind: "written",
+          partitionId,
+          id: invocationIdToBytes(invocationId),
+          beforeMs: row.metadata.createdAtMs,
+          awaits: awaits.get(invocationId) ?? 0,
+          status: encode(statusCodec, row),
+          attempt: status === undefined ? EMPTY : encode(attemptStatusCodec, inWholeMs(status)),
+        });
+        this.#options.onAdded();
+      }
+    }
+  }
+
+  /** Returns the `AWAITED` bits of running attempts that wait without having suspended. */
+  async #readAwaited(
+    changes: readonly AttemptChange[],
+  ): Promise<ReadonlyMap<InvocationId, number>> {
+    const awaits = new Map<InvocationId, number>();
+    for (const { invocationId: id, partitionId, status } of changes) {
+      const future = status?.phase === "running" ? status.lastAwaitingOn : undefined;
+      if (future === undefined) continue;
+      // After a long wait, the unused journal may have been evicted from memory.
+      const isLoaded = this.#journalOf(id, partitionId) !== undefined;
+      const bits = isLoaded
+        ? this.#awaitedBy(id, partitionId, future)
+        : await readAwaited(this.#options.tables(partitionId), invocationIdToBytes(id), future);
+      awaits.set(id, bits);
+    }
+    return awaits;
+  }
+
+  /** An invocation that has just been suspended has its journal in memory. */
+  #awaitedBy(id: InvocationId, partitionId: number, future: Future | undefined): number {
+    if (future === undefined) return 0;
+    return findAwaited(future, this.#journalOf(id, partitionId) ?? []);
+  }
+
+  /** Returns the entries of a journal if they are in memory. */
+  #journalOf(id: InvocationId, partitionId: number): readonly JournalEntry[] | undefined {
+    const store = this.#options.processor(partitionId)?.store;
+    return store?.journals.isLoaded(id) === true ? store.journals.view(id).entries : undefined;
+  }
+}
+
+/** Rounds the times in a status down to whole milliseconds, as the codec requires. */
+export function inWholeMs(status: InvokerStatus): InvokerStatus {
+  const { lastStartAtMs, nextRetryAtMs, failingSinceMs } = status;
+  return {
+    ...status,
+    lastStartAtMs: lastStartAtMs && Math.floor(lastStartAtMs),
+    nextRetryAtMs: nextRetryAtMs && Math.floor(nextRetryAtMs),
+    failingSinceMs: failingSinceMs && Math.floor(failingSinceMs),
+  };
+}

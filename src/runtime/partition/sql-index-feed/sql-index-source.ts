@@ -1,0 +1,71 @@
+/** Gives the SQL index, which runs in another process, the changes and the stored rows. */
+import { decode } from "#base/wire-codec";
+import { type InvocationStatus, invocationIdFromBytes } from "#core/model/index";
+import { openRocksDbReader } from "#engine";
+import { type NotedState, PartitionTables } from "#runtime/partition-store/index";
+import { attemptStatusCodec } from "../attempt-codec.ts";
+import type { InvocationRow } from "../client.ts";
+import { invocationRow } from "../invocation-row.ts";
+import { AWAITED } from "./awaited.ts";
+import type { RowChange } from "./change-buffer.ts";
+import {
+  readStoredRows,
+  readStoredRowsById,
+  type StoredRow,
+  type StoredRowOptions,
+} from "./stored-rows.ts";
+
+export { hasEntries as hasInput } from "#runtime/partition-store/index";
+export { type BufferedChange, type RowChange, readChanges } from "./change-buffer.ts";
+export { type IndexRowPayloads, inputIn, readIndexRow } from "./index-rows.ts";
+export type { NotedState, StoredRow };
+export { AWAITED };
+
+/** Builds an invocation's introspection row from its stored status and its attempt status. */
+export function readInvocation(
+  {
+    id,
+    partitionId,
+    attempt,
+    awaits,
+  }: Pick<RowChange, "id" | "partitionId" | "attempt" | "awaits">,
+  status: InvocationStatus,
+): InvocationRow {
+  return invocationRow(invocationIdFromBytes(id), status, {
+    partitionId,
+    attempt: attempt.length === 0 ? undefined : decode(attemptStatusCodec, attempt),
+    // Waiting only for a plain step, such as the handler's own `ctx.run`, is not idle.
+    isIdle: awaits > AWAITED.step,
+  });
+}
+
+/** Reads, in pages, the current invocations in a store that another process writes. */
+export interface StoredInvocations {
+  of(partitionId: number): AsyncIterable<readonly StoredRow[]>;
+  /** Reads the invocations with these ids, skipping those that do not exist. */
+  some(partitionId: number, ids: readonly Uint8Array[]): AsyncIterable<readonly StoredRow[]>;
+  /** Returns the state to save with a complete SQL index, or undefined if it could not resume. */
+  stateOf(partitionId: number): Promise<NotedState | undefined>;
+  /**
+   * Returns the ids of the invocations changed since `state`, or undefined if they are not known
+   * for certain.
+   */
+  changedSince(partitionId: number, state: NotedState): Promise<readonly Uint8Array[] | undefined>;
+  close(): Promise<void>;
+}
+
+/** Opens a second, read-only handle on the store in a directory. */
+export async function openStoredInvocations(
+  directory: string,
+  wanted: StoredRowOptions,
+): Promise<StoredInvocations> {
+  const reader = await openRocksDbReader(directory);
+  const tables = (partitionId: number) => new PartitionTables(reader, partitionId);
+  return {
+    of: (partitionId) => readStoredRows(tables(partitionId), wanted),
+    some: (partitionId, ids) => readStoredRowsById(tables(partitionId), ids, wanted),
+    stateOf: (partitionId) => tables(partitionId).notedState(),
+    changedSince: (partitionId, state) => tables(partitionId).changedSince(state),
+    close: () => reader.close(),
+  };
+}

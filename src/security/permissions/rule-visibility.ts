@@ -1,0 +1,59 @@
+/**
+ * Decides which flow control rules and counters a token with limits may see.
+ *
+ * The first component of a rule or level names either a scope, or a limit that the calls of all
+ * tenants share. If a name is both, the token for that scope must see neither.
+ */
+import type { AccessPatterns } from "#core/model/security/role-names";
+import {
+  alternativesOf,
+  fitsAll,
+  isWithinRestrictions,
+  type TokenRestrictions,
+} from "./token-restrictions.ts";
+
+/** Whether calls from outside a scope may count against a limit with its name. */
+export type IsSharedLimit = (name: string) => boolean;
+
+/**
+ * Whether a token may see the counter of a limit. A counter includes the calls of all services and
+ * keys, so the token must be allowed to see them all.
+ */
+export function seesLimit(
+  limits: TokenRestrictions | undefined,
+  path: string,
+  isShared: IsSharedLimit,
+): boolean {
+  const [root = ""] = path.split("/");
+  return alternativesOf(limits).some(
+    (each) => fitsAll(each.services) && fitsAll(each.keys) && ownsRoot(each, root, isShared),
+  );
+}
+
+/**
+ * Whether a token may see a rule. The later components of a pattern may name users, so a token that
+ * is limited to some keys or services sees only rules in which these are `*`.
+ */
+export function seesRule(
+  limits: TokenRestrictions | undefined,
+  pattern: string,
+  isShared: IsSharedLimit,
+): boolean {
+  const [root = "", ...below] = pattern.split("/");
+  return alternativesOf(limits).some((each) => {
+    if (fitsAll(each.keys) && fitsAll(each.services))
+      return root === "*" || ownsRoot(each, root, isShared);
+    if (below.some((part) => part !== "*")) return false;
+    const namesUsers = fitsAll(each.scopes) && !fitsAll(each.keys);
+    return root === "*" || (!namesUsers && ownsRoot(each, root, isShared));
+  });
+}
+
+function ownsRoot({ scopes }: AccessPatterns, root: string, isShared: IsSharedLimit): boolean {
+  if (fitsAll(scopes)) return true;
+  return (
+    root !== "*" &&
+    isWithinRestrictions({ scopes }, { service: "", scope: root }) &&
+    !isShared(root)
+  );
+}

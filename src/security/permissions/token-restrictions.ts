@@ -1,0 +1,129 @@
+import { fitsPattern } from "#base/fits-pattern";
+import {
+  type AccessPatterns,
+  RESTRICTION_KINDS,
+  type TokenRestrictions,
+} from "#core/model/security/role-names";
+
+export type { TokenRestrictions };
+
+/** The service, scope and key that an invocation or an object's state belongs to. */
+export interface RestrictedTarget {
+  readonly service: string;
+  /** Undefined if there is no scope. */
+  readonly scope?: string | undefined;
+  /** Undefined for services without keys. */
+  readonly key?: string | undefined;
+}
+
+export function isWithinRestrictions(
+  limits: TokenRestrictions | undefined,
+  target: RestrictedTarget,
+): boolean {
+  if (limits === undefined) return true;
+  const { services, scopes, keys, anyOf } = limits;
+  const { service, scope, key } = target;
+  if (!(fits(services, service) && fits(scopes, scope) && fits(keys, key))) return false;
+  return anyOf === undefined || anyOf.some((each) => isWithinRestrictions(each, target));
+}
+
+/** Whether all keys that begin with `key` are within the limits. */
+export function isPrefixWithin(limits: TokenRestrictions, target: RestrictedTarget): boolean {
+  const { anyOf, keys, ...others } = limits;
+  // A pattern that ends in `*` and matches the prefix also matches every longer key.
+  const open = keys?.filter((pattern) => pattern.endsWith("*"));
+  if (!isWithinRestrictions({ ...others, keys: open }, target)) return false;
+  return anyOf === undefined || anyOf.some((each) => isPrefixWithin(each, target));
+}
+
+/**
+ * Whether a client may list objects, which requires that it may see the whole range. Filtering a
+ * page would not hide other objects, since a cursor names an object and its value.
+ */
+export function mayList(
+  limits: TokenRestrictions,
+  service: string,
+  range: { readonly scope: string | undefined } | "all-scopes",
+): boolean {
+  const { services, scopes, keys, anyOf } = limits;
+  const seesRange = range === "all-scopes" ? fitsAll(scopes) : fits(scopes, range.scope);
+  if (!(fits(services, service) && fitsAll(keys) && seesRange)) return false;
+  return anyOf === undefined || anyOf.some((each) => mayList(each, service, range));
+}
+
+/** Returns the message for a client that `mayList` refuses. */
+export function describeListRefusal(limits: TokenRestrictions): string {
+  return `${describeRefusal(limits)}. To list objects, name a scope whose keys it may all use`;
+}
+
+/** Returns limits that allow exactly what at least one of the given limits allows. */
+export function uniteRestrictions(all: readonly AccessPatterns[]): TokenRestrictions {
+  const unite = (kind: keyof AccessPatterns) =>
+    all.some((each) => each[kind] === undefined)
+      ? undefined
+      : [...new Set(all.flatMap((each) => each[kind] ?? []))];
+  const united = { services: unite("services"), scopes: unite("scopes"), keys: unite("keys") };
+  // The merged lists alone would allow the services of one alternative in the scopes of another.
+  return all.length === 1 ? united : { ...united, anyOf: all };
+}
+
+/** Whether the limits can allow anything in a service. */
+export function mayAllowService(limits: TokenRestrictions | undefined, service: string): boolean {
+  return fits(limits?.services, service);
+}
+
+/**
+ * Returns the only scopes that the limits can allow, or undefined unless the limits list their
+ * scopes literally.
+ */
+export function scopesWithin(limits: TokenRestrictions | undefined): readonly string[] | undefined {
+  const scopes = limits?.scopes;
+  const isListed = scopes?.every((pattern) => pattern !== "" && !pattern.includes("*"));
+  return isListed ? [...new Set(scopes)] : undefined;
+}
+
+/**
+ * Returns the sorted patterns of the keys that a client may use in a service and scope, or
+ * undefined if it may use all keys.
+ */
+export function keysWithin(
+  limits: TokenRestrictions | undefined,
+  { service, scope }: RestrictedTarget,
+): readonly string[] | undefined {
+  const patterns = alternativesOf(limits)
+    .filter(({ services, scopes }) => fits(services, service) && fits(scopes, scope))
+    .flatMap(({ keys }) => keys ?? ["*"]);
+  return fitsAll(patterns) ? undefined : [...new Set(patterns)].sort();
+}
+
+/**
+ * Returns the alternatives of the limits. A target is within the limits if it matches any
+ * alternative.
+ */
+export function alternativesOf(limits: TokenRestrictions | undefined): readonly AccessPatterns[] {
+  return limits?.anyOf ?? [limits ?? {}];
+}
+
+export function fitsAll(patterns: readonly string[] | undefined): boolean {
+  return patterns?.includes("*") ?? true;
+}
+
+/** Returns the message for a request outside the limits. */
+export function describeRefusal(limits: TokenRestrictions): string {
+  return `This is outside the limits of the token: ${describeRestrictions(limits)}`;
+}
+
+/** Formats limits as users write them, such as `service Shop*, scope eu`. */
+export function describeRestrictions(limits: TokenRestrictions | undefined): string {
+  if (limits?.anyOf !== undefined) return limits.anyOf.map(describeRestrictions).join("; or ");
+  const kinds = Object.entries(RESTRICTION_KINDS);
+  return kinds
+    .flatMap(([word, kind]) =>
+      (limits?.[kind] ?? []).map((pattern) => `${word} ${pattern || '""'}`),
+    )
+    .join(", ");
+}
+
+function fits(patterns: readonly string[] | undefined, name = ""): boolean {
+  return patterns === undefined || patterns.some((pattern) => fitsPattern(pattern, name));
+}

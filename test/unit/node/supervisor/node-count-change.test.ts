@@ -1,0 +1,97 @@
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { NodeCountChange } from "#node/supervisor/node-count-change";
+import { silentLogger } from "../../../integration/cluster/log-store/log-harness.ts";
+
+interface Member {
+  readonly nodeId: number;
+  readonly nodeName: string;
+  readonly machine: string | undefined;
+  workerState: string;
+  replicas: number;
+}
+
+let folder: string;
+let members: Member[];
+/** What the first node knows of them: as much as there was when it last read. */
+let known: Member[];
+
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), "node-change-"));
+  members = [];
+  known = [];
+});
+
+afterEach(() => rmSync(folder, { recursive: true }));
+
+function add(replicas: number, machine: string | undefined): Member {
+  const nodeId = members.length + 2;
+  const member = { nodeId, nodeName: "box.2", machine, workerState: "active", replicas };
+  members.push(member);
+  return member;
+}
+
+function store(name: string): void {
+  mkdirSync(join(folder, name));
+  writeFileSync(join(folder, name, "data"), name);
+}
+
+async function ask(service: string, request: Partial<Member> = {}): Promise<unknown> {
+  const member = members.find(({ nodeId }) => nodeId === request.nodeId);
+  switch (service) {
+    case "metadata.get":
+      known = [...members];
+      return {};
+    case "nodes.list":
+      return { nodes: known };
+    case "nodes.setWorkerState":
+      if (member === undefined) throw new Error("There is no such node");
+      member.workerState = request.workerState ?? "";
+      if (member.workerState === "draining") setTimeout(() => (member.replicas = 0), 10);
+      return {};
+    case "nodes.remove":
+      expect(member?.replicas).toBe(0);
+      members = members.filter((each) => each !== member);
+      return {};
+    default:
+      throw new Error(service);
+  }
+}
+
+function change(): NodeCountChange {
+  const node = { baseFolder: folder, folderName: "box", nodeName: "box" };
+  return new NodeCountChange({
+    node: node as never,
+    logger: silentLogger,
+    first: () => ({ ask }) as never,
+    stop: async () => undefined,
+    isStopping: () => false,
+  });
+}
+
+test.each(["box", undefined])(
+  "a new node is emptied before its data go, on machine %s",
+  async (machine) => {
+    add(3, machine);
+    store("box.2");
+
+    await change().retire([2]);
+
+    expect(members).toEqual([]);
+    expect(readdirSync(folder)).toEqual([]);
+  },
+);
+
+test.each(["other", undefined])(
+  "a node elsewhere keeps its place, whatever its name, on machine %s",
+  async (machine) => {
+    const stranger = add(3, machine);
+
+    await change().retire([2]);
+
+    expect(members).toEqual([stranger]);
+    expect(stranger).toMatchObject({ workerState: "active", replicas: 3 });
+  },
+);

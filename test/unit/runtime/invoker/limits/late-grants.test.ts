@@ -1,0 +1,68 @@
+// Method: an invoker with a hand-driven clock gets grants that are as old as after a freeze.
+import { setImmediate } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { NOTIFICATION_TYPES } from "#core/model/index";
+import { restate } from "#fixtures/restate-protocol";
+import { entryOf, FakeNode, SERVICE } from "../fake-node.ts";
+
+class Leader extends FakeNode {
+  readonly confirmations: PromiseWithResolvers<void>[] = [];
+
+  confirm(): Promise<void> {
+    const confirmation = Promise.withResolvers<void>();
+    this.confirmations.push(confirmation);
+    return confirmation.promise;
+  }
+
+  grant(ageMs: number) {
+    const atMs = this.nowMs - ageMs;
+    return { index: 2, atMs, askNumber: undefined, owesReport: true, backOffOn: [] };
+  }
+
+  async answer(how: "resolve" | "reject"): Promise<void> {
+    this.confirmations.at(-1)?.[how]();
+    await setImmediate();
+  }
+}
+
+test.each([
+  [0, 0],
+  [5_000, 1],
+])(
+  "a permit that is %i ms old reaches its handler after %i confirmations",
+  async (ageMs, count) => {
+    const node = new Leader();
+    const id = node.invoke();
+    node.stream.head();
+    const before = node.stream.sent.length;
+    const permit = { completionId: 2, value: { content: Uint8Array.of(1) } };
+    const body = restate.NotificationMessage.encode(permit).finish();
+
+    node.invoker.grantLimits(id, 1, node.grant(ageMs));
+    node.invoker.notify(id, 1, 1, entryOf(NOTIFICATION_TYPES.call, body, node.nowMs));
+
+    expect(node.confirmations).toHaveLength(count);
+    expect(node.stream.sent).toHaveLength(before + 1 - count);
+    await node.answer("resolve");
+    expect(node.stream.sent).toHaveLength(before + 1);
+  },
+);
+
+test("an old grant starts nothing until a confirmation comes in time, and fails no attempt", async () => {
+  const node = new Leader();
+  const invocationId = node.invoke();
+  node.invoker.invoke(node, { invocationId, token: 2, target: SERVICE, grant: node.grant(5_000) });
+  node.streams[0]?.fail("CONNECTION_LOST");
+  node.pass(60_000);
+
+  await node.answer("reject");
+  node.pass(1_000);
+  await setImmediate();
+  node.pass(1_000);
+  await node.answer("resolve");
+  expect(node.streams).toHaveLength(1);
+  await node.answer("resolve");
+
+  expect(node.streams).toHaveLength(2);
+  expect(node.events.filter(({ kind }) => kind === "fail-attempt")).toEqual([]);
+});
