@@ -14,8 +14,8 @@ export abstract class Heap<T> {
   protected abstract isBefore(left: T, right: T): boolean;
 
   /**
-   * Called with an item's new index, or `NO_HEAP_INDEX` when it is removed. Heaps that remove arbitrary
-   * items override it.
+   * Called with an item's new index, or `NO_HEAP_INDEX` when it is removed. Heaps that remove
+   * arbitrary items override it.
    */
   protected onIndexChanged(_item: T, _index: number): void {}
 

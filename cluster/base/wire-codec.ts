@@ -143,8 +143,8 @@ export function variant<T extends { readonly kind: string }>(
 }
 
 /**
- * Declares a case of a union whose unknown fields are preserved, for use inside a `preservingMessage`
- * message.
+ * Declares a case of a union whose unknown fields are preserved, for use inside a
+ * `preservingMessage` message.
  */
 export function preservingVariant<T extends { readonly kind: string }>(
   number: number,

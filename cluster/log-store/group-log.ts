@@ -53,9 +53,9 @@ const EMPTY_CONF_STATE: ConfState = {
 };
 
 /**
- * The in-memory view of one group's log, which is the Raft core's `RaftStorage`. It holds the terms,
- * the disk locations of entries, and the newest entries themselves. Only the log store and recovery
- * modify it.
+ * The in-memory view of one group's log, which is the Raft core's `RaftStorage`. It holds the
+ * terms, the disk locations of entries, and the newest entries themselves. Only the log store and
+ * recovery modify it.
  *
  * Invariant L1: every index from `compacted.index + 1` to `lastIndex()` is in memory or at a known
  * location on disk, and entries that are not durable yet are in memory.

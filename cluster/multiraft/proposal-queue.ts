@@ -71,7 +71,9 @@ export class ProposalQueue implements CapacityWaiter {
     return next !== undefined && next.length > this.#host.limits.messageBytesMax;
   }
 
-  /** Whether a proposal of this size would be accepted now. If not, `onCapacity` is called later. */
+  /**
+   * Whether a proposal of this size would be accepted now. If not, `onCapacity` is called later.
+   */
   hasCapacity(bytes: number): boolean {
     if (this.#host.isAccepting && this.#fits(bytes)) return true;
     this.#host.capacityWaiters.add(this);

@@ -350,11 +350,7 @@ export class Replica implements PartitionLog {
     });
   }
 
-  /**
-   * Receives a snapshot; see `SnapshotExchange.receive`.
-   *
-   * @throws ClusterError `SNAPSHOT_REFUSED`, or the error of `chunks` or of the disk
-   */
+  /** @throws ClusterError `SNAPSHOT_REFUSED`, or the error of `chunks` or of the disk */
   async receiveSnapshot(message: Message, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     if (this.snapshots === undefined) throw snapshotRefused(this.group, "the replica does not run");
     await this.snapshots.receive(message, chunks);

@@ -83,7 +83,8 @@ const EAGER_ROUNDS = 10;
 
 /**
  * Maintains the partition table and balances leaders. In each round it collects reports from all
- * live nodes, calls `decidePlacement`, writes the changed documents and requests leadership transfers.
+ * live nodes, calls `decidePlacement`, writes the changed documents and requests leadership
+ * transfers.
  *
  * Only the metadata leader acts. All input comes from documents and reports, so any node can take
  * over. A write by a deposed controller fails the document's version check.

@@ -56,7 +56,8 @@ export interface PeerInboundRaft extends PeerInbound {
  *
  * The peer is up while this node can connect to it and receives its messages. Each node sends over
  * streams that it opens itself, so a peer that is up is reachable in both directions.
- * `FailureDetector` decides when it is silent, and `IdlePingNegotiation` decides when pings may be rare.
+ * `FailureDetector` decides when it is silent, and `IdlePingNegotiation` decides when pings may be
+ * rare.
  */
 export class Peer {
   readonly nodeId: number;

@@ -129,7 +129,10 @@ export class RelayRoutes {
     return { relayNode, generation: await this.#options.ping(relayNode, nodeId) };
   }
 
-  /** Picks up to `RELAY_CANDIDATES_MAX` connected nodes as candidate relays, rotating with each search. */
+  /**
+   * Picks up to `RELAY_CANDIDATES_MAX` connected nodes as candidate relays, rotating with each
+   * search.
+   */
   #relays(): number[] {
     const { peers } = this.#options;
     const isUntried = new Set(

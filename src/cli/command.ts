@@ -124,7 +124,9 @@ function connectedCommand(name: string, description: string): Command {
 
 const count = (_text: string, before = 0): number => before + 1;
 
-/** Creates a command that uses the admin API, with the common options. `withAction` adds its action. */
+/**
+ * Creates a command that uses the admin API, with the common options. `withAction` adds its action.
+ */
 export function adminCommand(
   name: string,
   description: string,

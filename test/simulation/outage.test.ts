@@ -1,5 +1,6 @@
-// Method: whole nodes under virtual time, which park all but a few of the invocations that wait
-// for a deployment. `unit/runtime/invoker/retries/parked-invocations.test.ts` has the times and the pace.
+// Method: whole nodes under virtual time, which park all but a few of the invocations that wait for
+// a deployment. `unit/runtime/invoker/retries/parked-invocations.test.ts` has the times and the
+// pace.
 import { expect, test } from "vitest";
 import { assertPresent } from "#base/assert";
 import type { InvocationId } from "#core/model/index";

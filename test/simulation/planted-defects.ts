@@ -74,8 +74,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "reads are answered before the first commit of a term",
     file: "cluster/raft/leader-reads.ts",
-    from: "  if (!raft.hasCommittedInTerm()) {\n    // Older",
-    to: "  if (raft.id < 0) {\n    // Older",
+    from: "  if (!raft.hasCommittedInTerm()) {\n    // This leader",
+    to: "  if (raft.id < 0) {\n    // This leader",
   },
   {
     name: "a leader answers reads without asking the others",
@@ -338,7 +338,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "a restart keeps the old result of a step that was given another one",
     file: "src/core/state-machine/given-results.ts",
-    from: "entries.with(place, entry)",
+    from: "entries.with(completionIndex, entry)",
     to: "entries",
   },
   {
@@ -380,7 +380,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "a copy of the disks takes the folder of its original for its own",
     file: "src/backup/backups/ownership.ts",
-    from: "const isKnown = knowsToken((await readFolderBook(cluster.metadata)).book, owner);",
+    from: "const isKnown = knowsToken((await readFolderRegistry(cluster.metadata)).registry, owner);",
     to: "const isKnown = true;",
   },
   {

@@ -140,7 +140,10 @@ function hintFor(error: unknown, uri: string): string {
     ? ". If this server runs in a container, that address is the container itself: use the name " +
       "under which it reaches the deployment, such as host.docker.internal"
     : "";
-  return `. Make sure that the deployment is running and that host and port are right${containerHint}`;
+  return (
+    ". Make sure that the deployment is running " +
+    `and that host and port are right${containerHint}`
+  );
 }
 
 /** Describes an unsuccessful response. `notFoundHint` is added for status 404. */

@@ -40,7 +40,8 @@ export async function findLeftInvocations(
     `running_at <= ${end})`;
   const rows = await ask<LeftInvocation & { readonly total: number }>(
     `SELECT ${COLUMNS}, count(*) OVER () AS total FROM sys_invocation ` +
-      `WHERE status <> 'completed' AND id > ${sqlListOf([after])} AND (pinned_deployment_id = ${id} ` +
+      "WHERE status <> 'completed' AND id > " +
+      `${sqlListOf([after])} AND (pinned_deployment_id = ${id} ` +
       `OR (pinned_deployment_id IS NULL AND (${unpinned}))) ORDER BY id LIMIT ${limit}`,
   );
   return { page: rows, remaining: Number(rows[0]?.total ?? 0) - rows.length };
@@ -52,7 +53,8 @@ export function rereadInvocations(
   ids: readonly InvocationId[],
 ): Promise<readonly LeftInvocation[]> {
   return ask(
-    `SELECT ${COLUMNS} FROM sys_invocation WHERE id IN (${sqlListOf(ids)}) AND status <> 'completed'`,
+    `SELECT ${COLUMNS} FROM sys_invocation WHERE id ` +
+      `IN (${sqlListOf(ids)}) AND status <> 'completed'`,
   );
 }
 

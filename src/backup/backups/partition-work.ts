@@ -53,8 +53,8 @@ interface PartitionChoice {
 export interface ImageRequest extends PartitionChoice {
   readonly id: number;
   /**
-   * The index that `OPEN_IMAGE` returned. If that call was repeated, the node may hold a later image by
-   * now.
+   * The index that `OPEN_IMAGE` returned. If that call was repeated, the node may hold a later
+   * image by now.
    */
   readonly index: number;
   readonly known: readonly BackupPart[];
@@ -68,8 +68,8 @@ export const MARK_CUT = new LeaderCall<number, IndexAndTerm & { readonly number:
 /** Writes records to the store. */
 export const SAVE_RECORDS = new LeaderCall<RecordsRequest, RecordsResponse>("records");
 /**
- * Like `SAVE_RECORDS`, but served by any node. A node without a replica of the partition responds with
- * null.
+ * Like `SAVE_RECORDS`, but served by any node. A node without a replica of the partition responds
+ * with null.
  */
 export const RECORDS_SERVICE = "backups.records";
 /** Takes an image for the backup with that id. The node keeps it for `IMAGE_SERVICE`. */

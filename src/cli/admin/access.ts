@@ -73,7 +73,8 @@ function initCommand(): Command {
     const { ca, is_new: isNew = false, has_tokens: hasTokens = false } = authority ?? {};
     if (isNew) {
       run.note(
-        `Clients have to trust ${ca}. ${BACK_UP_KEY_ADVICE}. The node uses its certificate from the next ` +
+        `Clients have to trust ${ca}. ${BACK_UP_KEY_ADVICE}. ` +
+          "The node uses its certificate from the next " +
           "start on: with --require-protection it refuses plain text, without it takes both",
       );
     }

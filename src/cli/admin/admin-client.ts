@@ -48,7 +48,8 @@ export interface AdminRequest {
   /** Overrides the client's request timeout. */
   readonly timeoutMs?: number;
   /**
-   * Path to a payload in the response that stays unparsed, as `JsonText`. See `parseJsonKeepingText`.
+   * Path to a payload in the response that stays unparsed, as `JsonText`. See
+   * `parseJsonKeepingText`.
    */
   readonly keeps?: readonly string[];
   /** Called with each chunk of the response. If this is set, each chunk restarts the timeout. */

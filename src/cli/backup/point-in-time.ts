@@ -41,8 +41,8 @@ export function parsePointInTime(typed: string, present: LocalTime): number {
 }
 
 /**
- * Formats a time with its UTC offset, in a form that `parsePointInTime` accepts: `2026-01-31 14:05:00
- * +01:00`.
+ * Formats a time with its UTC offset, in a form that `parsePointInTime` accepts: `2026-01-31
+ * 14:05:00 +01:00`.
  */
 export function formatPointInTime(at: number | string, zone: string): string {
   const atMs = new Date(at).getTime();

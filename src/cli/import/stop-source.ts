@@ -154,7 +154,8 @@ export async function requireStandstill({ source, file }: ImportContext) {
     WHERE service_name IN (${objects})`,
   );
   const unfinished = await source.count("sys_invocation_status WHERE status <> 'completed'");
-  const state = `${formatCount(values.get("n"), "value")} of objects (checksum ${values.get("names")})`;
+  const state =
+    `${formatCount(values.get("n"), "value")} ` + `of objects (checksum ${values.get("names")})`;
   return { unfinished, text: `${formatCount(unfinished, "unfinished invocation")} and ${state}` };
 }
 

@@ -152,7 +152,8 @@ export class ClusterClient {
           busy = { endpoint, isMember: true };
         }
         failures.push(
-          `${endpoint === ADMIN_TARGET ? openAdmin().url : endpoint}: ${connectionFailureReason(error)}`,
+          `${endpoint === ADMIN_TARGET ? openAdmin().url : endpoint}: ` +
+            `${connectionFailureReason(error)}`,
         );
       }
     }

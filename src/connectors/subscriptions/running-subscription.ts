@@ -55,8 +55,8 @@ export interface RunningSubscriptionOptions {
 }
 
 /**
- * Runs one subscription on this node. It starts the source, connects it to a `RecordFeeder` and to the
- * low watermarks, and collects its problems.
+ * Runs one subscription on this node. It starts the source, connects it to a `RecordFeeder` and to
+ * the low watermarks, and collects its problems.
  */
 export class RunningSubscription {
   readonly subscription: StoredSubscription;

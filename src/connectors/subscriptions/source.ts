@@ -230,9 +230,10 @@ export interface ProgressQueries {
 export interface SourceContext extends ProgressQueries {
   /**
    * Turns records into calls, each at most once, no matter how often or from which node it is
-   * delivered. Resolves with undefined when all are durable. Resolves with a `PoisonRecord` when all
-   * records before the poison record are durable. Handle that record (dead letter, pause, or wait
-   * and deliver it again) before you deliver later ones, since they make the partitions drop it.
+   * delivered. Resolves with undefined when all are durable. Resolves with a `PoisonRecord` when
+   * all records before the poison record are durable. Handle that record (dead letter, pause, or
+   * wait and deliver it again) before you deliver later ones, since they make the partitions drop
+   * it.
    *
    * Make one call at a time per stream, and skip no records. Thousands of records per call are
    * fastest. The call retries while partitions are overloaded or have no leader, and while the sink

@@ -40,8 +40,8 @@ export interface RequestOptions {
   readonly method?: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly json?: unknown;
   /**
-   * The path of a payload in the response that stays unparsed `JsonText`. See `parseJsonKeepingText` for
-   * the syntax.
+   * The path of a payload in the response that stays unparsed `JsonText`. See
+   * `parseJsonKeepingText` for the syntax.
    */
   readonly keeps?: readonly string[];
   readonly query?: Readonly<Record<string, string | undefined>>;

@@ -119,8 +119,8 @@ export interface RestoredBackup {
 export const RESTORED_DOCUMENT = "backups/restored";
 
 /**
- * The name of the cluster document that holds the `BackupFolderRegistry`. Backups exclude it, so a restored
- * cluster starts a new one.
+ * The name of the cluster document that holds the `BackupFolderRegistry`. Backups exclude it, so a
+ * restored cluster starts a new one.
  */
 export const FOLDERS_DOCUMENT = "backups/folders";
 

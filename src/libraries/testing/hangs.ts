@@ -106,7 +106,8 @@ export class HangDetector {
     const isNew = silence.hasTimeout === undefined;
     silence.hasTimeout ??= await hasTimeout(createScanner(node.partitions), silence.id);
     if (!silence.hasTimeout || (mayEnd && !isNew)) return;
-    const description = `${silence.id}: it has a timeout, and has been silent for ${SLOW_MS / 1_000} s`;
+    const description =
+      `${silence.id}: it has a timeout, and ` + `has been silent for ${SLOW_MS / 1_000} s`;
     if (mayEnd) {
       this.#note(
         `Time waits for ${description}, but a timer or a connection may still end its step. ` +

@@ -212,7 +212,8 @@ function bucket(
 }
 
 /**
- * One series of a `CallbackFamily`: its label values, in the order of the label names, and its value.
+ * One series of a `CallbackFamily`: its label values, in the order of the label names, and its
+ * value.
  */
 export type LabelledValue = readonly [labels: readonly string[], value: number];
 

@@ -27,6 +27,7 @@ import {
 } from "./execution/last-events.ts";
 import { LastReports } from "./execution/last-reports.ts";
 import { MemoryBudget } from "./execution/memory-budget.ts";
+import { observeEnd } from "./execution/observe-end.ts";
 import { windDown } from "./execution/wind-down.ts";
 import type {
   AttemptToken,
@@ -34,7 +35,7 @@ import type {
   InvokerHost,
   InvokerStatus,
 } from "./invoker-contract.ts";
-import type { AttemptResult, FailureAction, InvokerObserver } from "./invoker-observer.ts";
+import type { InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
 import { failureNoteOf, InvocationLimits } from "./limits/invocation-limits.ts";
 import { holdLatePermit } from "./limits/late-grants.ts";
@@ -477,7 +478,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       return;
     }
     events.push(finalEventOf(outcome, active.earlierRaces));
-    this.#observeEnd(active, attemptResultOf(outcome), failureActionOf(outcome));
+    observeEnd(this.#options, active, attemptResultOf(outcome), failureActionOf(outcome));
     this.#report(active, events, "over");
     this.#outages.noteAnswer(active);
   }
@@ -504,7 +505,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       this.#failures,
     );
     const next = decision.kind === "retry" ? "retry" : decision.onMaxAttempts;
-    this.#observeEnd(active, "failed", next);
+    observeEnd(this.#options, active, "failed", next);
     if (decision.kind === "exhausted") {
       if (failed.neverStarted && active.limits?.isMetered) events.push(refundEvent(cause));
       events.push(exhaustedEvent(decision.onMaxAttempts, cause));
@@ -594,22 +595,5 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     if (active?.stream === undefined && active?.phase !== "starting") return;
     if (active.stream !== undefined && active.stream !== active.heldStream) call(active.stream);
     else active.pendingCalls.push(call);
-  }
-
-  #observeEnd(active: ActiveInvocation, result: AttemptResult, next?: FailureAction): void {
-    const cause = result === "failed" ? active.lastFailure : undefined;
-    active.noteEnd(result, cause, next);
-    if (this.#observer.onAttemptFinished === undefined) return;
-    const durationMs = this.#options.clock.monotonicMs() - active.startedAtMs;
-    const { invocationId, lastDeploymentId: deploymentId, attemptCount: attempt } = active;
-    this.#observer.onAttemptFinished(active.host.partitionId, {
-      result,
-      durationMs,
-      isTransient: next === "retry",
-      invocationId,
-      deploymentId,
-      attempt,
-      cause,
-    });
   }
 }

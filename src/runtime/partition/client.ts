@@ -81,8 +81,8 @@ export type PartitionRequest =
       readonly checksState?: boolean | undefined;
       readonly given?: GivenResult | undefined;
       /**
-       * Set by `restrictClient` if the token may use only some keys. These key patterns help determine
-       * the group of the new run.
+       * Set by `restrictClient` if the token may use only some keys. These key patterns help
+       * determine the group of the new run.
        */
       readonly tokenLimits?: { readonly keys: readonly string[] } | undefined;
     }

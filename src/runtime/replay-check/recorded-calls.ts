@@ -98,7 +98,8 @@ export async function findCalls(
   const chosen = `(target_service_name IN (${sqlListOf(services)}) ${also ?? ""})`;
   const pinned = (relation: string, id: string | undefined): string =>
     id === undefined ? "" : `AND pinned_deployment_id ${relation} ${sqlListOf([id])}`;
-  const deploymentFilter = `${pinned("IS DISTINCT FROM", exceptDeployment)} ${pinned("=", onlyDeployment)}`;
+  const deploymentFilter =
+    `${pinned("IS DISTINCT FROM", exceptDeployment)} ` + `${pinned("=", onlyDeployment)}`;
   const unfinished = choice.isUnfinished === true ? "AND status <> 'completed'" : "";
   const named = ids === undefined ? "" : `AND id IN (${sqlListOf(ids)})`;
   const columns =
@@ -231,7 +232,8 @@ export async function readShortJournals(
   bytesMax = JOURNAL_BYTES_MAX,
 ): Promise<ReadonlyMap<string, RecordedCall["entries"]>> {
   const sizes = await ask<SizeRow>(
-    `SELECT id, sum(raw_length) AS bytes FROM sys_journal WHERE id IN (${sqlListOf(ids)}) GROUP BY id`,
+    "SELECT id, sum(raw_length) AS bytes FROM sys_journal " +
+      `WHERE id IN (${sqlListOf(ids)}) GROUP BY id`,
   );
   const short = sizes
     .filter(({ bytes }) => Number(bytes) <= Math.min(bytesMax, SHORT_JOURNAL_BYTES_MAX))

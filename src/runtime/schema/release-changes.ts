@@ -39,8 +39,8 @@ interface Choice {
 }
 
 /**
- * A decision to change a release's share or to end the release. `applyReleaseDecision` adds the time and the
- * state.
+ * A decision to change a release's share or to end the release. `applyReleaseDecision` adds the
+ * time and the state.
  */
 export type ReleaseDecision = Pick<ReleaseChange, "by" | "reason" | "figures"> &
   ({ readonly to: "promoted" | "rolled-back" | "superseded" } | { readonly to: number });

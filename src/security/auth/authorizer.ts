@@ -187,7 +187,8 @@ export class Authorizer {
     const fields = { token: name, rate: formatRate(rate) };
     this.#refusals.info(`${name} rate`, "Refused a request over the rate of its sender", fields);
     const retryAfterSeconds = Math.ceil(waitMs / 1_000);
-    const text = `"${name}" is over its rate of ${fields.rate}; try again in ${retryAfterSeconds} s`;
+    const text =
+      `"${name}" is over its rate of ${fields.rate}; ` + `try again in ${retryAfterSeconds} s`;
     throw new ServerError("RATE_LIMITED", text, { details: { retryAfterSeconds } });
   }
 

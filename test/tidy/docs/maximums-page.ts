@@ -19,7 +19,7 @@ const CALLS: readonly Limit[] = [
   ["body of a call", "ingress.request-size-limit", "PAYLOAD_TOO_LARGE"],
   [
     "body of a request for facts, such as a status or a health check",
-    ["src/api/ingress/http/ingress-request.ts", "READ_BYTES_MAX"],
+    ["src/api/ingress/http/ingress-request.ts", "READ_REQUEST_BYTES_MAX"],
     "PAYLOAD_TOO_LARGE",
   ],
   [
@@ -257,7 +257,7 @@ const ADMIN: readonly Limit[] = [
   ],
   [
     "such requests that need no token, as to sign in",
-    ["src/platform/listener/body-throttle.ts", "STRANGERS_MAX"],
+    ["src/platform/listener/body-throttle.ts", "ANONYMOUS_WAITING_MAX"],
     "TOO_MANY_REQUESTS",
   ],
   ["a file that a command reads", ["src/cli/read-input.ts", "FILE_BYTES_MAX"], "it is refused"],

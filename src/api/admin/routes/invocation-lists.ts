@@ -182,8 +182,8 @@ async function withNotes<T extends { readonly fingerprint: string }>(
 }
 
 /**
- * Returns the freshness options of an index query. A client that sets `waitParameterSchema` is polling. A refresh
- * does not wait for the index, since the client already has a response.
+ * Returns the freshness options of an index query. A client that sets `waitParameterSchema` is
+ * polling. A refresh does not wait for the index, since the client already has a response.
  */
 function freshnessOptions(waitMs: number | undefined, isRenewal: boolean) {
   return { isRenewal: waitMs !== undefined, patienceMs: isRenewal ? 0 : waitMs };

@@ -20,8 +20,8 @@ export const NOT_MODIFIED = "The client has this answer: it has sent its etag as
 type LiveRequest = RouteRequest<{ readonly wait?: number | undefined }, unknown>;
 
 /**
- * Responds immediately or, if the client sent an ETag and `waitParameterSchema`, as soon as the response differs
- * from the client's. Responds with 304 if it does not change in time.
+ * Responds immediately or, if the client sent an ETag and `waitParameterSchema`, as soon as the
+ * response differs from the client's. Responds with 304 if it does not change in time.
  */
 export async function replyWithLongPoll(
   liveQuery: LiveQuery,

@@ -114,7 +114,8 @@ export function matchesIfNoneMatch({ etag }: LiveResponse, ifNoneMatch: string):
 }
 
 /**
- * Caches and refreshes the responses of the long-polling routes, which call it through `replyWithLongPoll`.
+ * Caches and refreshes the responses of the long-polling routes, which call it through
+ * `replyWithLongPoll`.
  *
  * Each distinct query has a topic that holds its latest response. While clients wait, the class
  * subscribes to the cluster's changes and counts them. A response is stale once that count has

@@ -52,8 +52,8 @@ export function outcomeFieldsOf(result: InvocationResult | undefined): OutcomeFi
 }
 
 /**
- * Packs a value as a `PayloadMessage`. A value that is declared as JSON but is invalid is sent as bytes,
- * so nothing is lost.
+ * Packs a value as a `PayloadMessage`. A value that is declared as JSON but is invalid is sent as
+ * bytes, so nothing is lost.
  */
 export function packPayload(value: Uint8Array, form: PayloadForm): PayloadMessage {
   if (form === "bytes") return { data: value };

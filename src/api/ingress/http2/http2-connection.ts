@@ -312,7 +312,9 @@ export class Http2Connection
     return Math.min(this.#sendWindow, this.#writer.capacityBytes);
   }
 
-  /** Writes one DATA frame. The exchange must stay within `sendCapacityBytes` and its own window. */
+  /**
+   * Writes one DATA frame. The exchange must stay within `sendCapacityBytes` and its own window.
+   */
   sendData(exchange: Http2Exchange, range: ByteRange): void {
     const bytes = range.end - range.start;
     this.#sendWindow -= bytes;

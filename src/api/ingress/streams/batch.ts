@@ -43,7 +43,8 @@ export class StreamBatch {
     const { chunks, next, isUpToDate, isAtEnd } = this.page;
     const offset = formatOffset(next);
     const state = isAtEnd ? '"streamClosed":true' : `"streamCursor":"${cursor}"`;
-    const controlFields = `"streamNextOffset":"${offset}",${state}${isUpToDate ? ',"upToDate":true' : ""}`;
+    const controlFields =
+      `"streamNextOffset":"${offset}",${state}` + `${isUpToDate ? ',"upToDate":true' : ""}`;
     const id = `\nid:${offset}\n\n`;
     let controlEnd = chunks.length === 0 ? id : "\n\n";
     if (isAtEnd) controlEnd = `\nid:${offset}${CLOSED_MARK}\n\n`;

@@ -120,7 +120,8 @@ function refuseSameNames(items: readonly Item[]): void {
 function distinctSql({ distinct }: Select, scope: NameScope): string {
   if (distinct === undefined) return "";
   if (distinct.length === 0) return "DISTINCT ";
-  return `DISTINCT ON (${distinct.map((each) => translateExpression(each, scope).sql).join(", ")}) `;
+  const expressions = distinct.map((each) => translateExpression(each, scope).sql);
+  return `DISTINCT ON (${expressions.join(", ")}) `;
 }
 
 function clause(word: string, expression: Expression | undefined, scope: NameScope): string {

@@ -74,7 +74,8 @@ function readToken(sql: string, at: number): Read {
   if (symbol !== undefined) return found("symbol", symbol, at, symbol);
   throw sqlError(
     "QUERY_INVALID",
-    `SQL error: ParserError("Expected: an expression, found: ${character} at ${formatPosition(sql, at)}")`,
+    `SQL error: ParserError("Expected: an expression, ` +
+      `found: ${character} at ${formatPosition(sql, at)}")`,
   );
 }
 

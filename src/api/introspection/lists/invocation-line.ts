@@ -43,8 +43,8 @@ type FieldName = keyof IndexedInvocation;
 const ALL = Object.keys(FIELDS) as readonly FieldName[];
 
 /**
- * Returns the select list for `invocationLineOf`. Its column names have a prefix, so that they clash with no
- * other columns.
+ * Returns the select list for `invocationLineOf`. Its column names have a prefix, so that they
+ * clash with no other columns.
  */
 export function lineColumnsSql(names: readonly FieldName[] = ALL): string {
   return names.map((name) => `${FIELDS[name][0]} AS line_${name}`).join(", ");

@@ -62,7 +62,8 @@ export function describeDeploymentCommand(): Command {
     const known = { ...deployment, ...states.get(deployment.id) };
     run.report(known, () => {
       const parts = deployment.services.map((service) => {
-        const title = `${service.name}, ${serviceKindOf(service)}, ${describeRevision(service, services)}`;
+        const title =
+          `${service.name}, ${serviceKindOf(service)}, ` + `${describeRevision(service, services)}`;
         const rows = handlerRows({ handlers: service.handlers ?? [] });
         return `${title}\n${run.table(["HANDLER", "INPUT", "OUTPUT"], rows)}`;
       });

@@ -84,7 +84,8 @@ export function describeServiceCommand(): Command {
           (each) =>
             [
               `revision ${each.own.revision}`,
-              `${each.id}, ${deploymentAddressOf(each)}${each.release ? `: ${summarizeRelease(each.release)}` : ""}`,
+              `${each.id}, ${deploymentAddressOf(each)}` +
+                `${each.release ? `: ${summarizeRelease(each.release)}` : ""}`,
             ] as const,
         ),
       ] as const;

@@ -232,7 +232,8 @@ export async function writeState(client: AdminClient, change: StateChange): Prom
     },
   });
   if (written !== undefined || (await isWritten(client, change))) return;
-  const text = `The state of ${objectNameOf(change)} is not written yet: a call for this key is running`;
+  const text =
+    `The state of ${objectNameOf(change)} is not ` + "written yet: a call for this key is running";
   throw new OperatorError("STATE_CHANGE_WAITS", text);
 }
 

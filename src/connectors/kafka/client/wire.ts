@@ -1,4 +1,6 @@
-/** Sends requests to brokers over sockets. A simulation can substitute its own `BrokerTransport`. */
+/**
+ * Sends requests to brokers over sockets. A simulation can substitute its own `BrokerTransport`.
+ */
 import { isIP } from "node:net";
 import * as kafka from "@platformatic/kafka";
 import type { Clock, Scheduler } from "#base/clock";

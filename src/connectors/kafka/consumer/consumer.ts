@@ -162,7 +162,8 @@ export class Consumer implements RunningSource {
       await intake.pause(
         `Stet does not know where to go on in ${partitions}. ` +
           `${note}. To choose the place, run "stet subscriptions seek ${link.subscription.id} ` +
-          `POSITION --stream ${UNKNOWN_STREAM}" with group, earliest, latest or a time, then resume`,
+          `POSITION --stream ${UNKNOWN_STREAM}" with ` +
+          "group, earliest, latest or a time, then resume",
       );
     } else {
       await intake.settle(placement);

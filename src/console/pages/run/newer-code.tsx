@@ -59,10 +59,11 @@ function Check({ run, deployment, isRolledBack }: CheckProps) {
       {shortId(deployment)}
     </a>
   );
+  const isChecked = isFit || problem !== undefined;
   return (
     <section class="sheet newer-code" aria-label={isRolledBack ? "Rolled back" : "Newer code"}>
       <p role="status">
-        {(isFit || problem !== undefined) && <StateIcon state={isFit ? "succeeded" : "failed"} />}{" "}
+        {isChecked && <StateIcon state={isFit ? "succeeded" : "failed"} />}{" "}
         {isRolledBack && <b>The code of this run was rolled back. </b>}
         Deployment {link} {verdictOf(report.value, isRolledBack)}{" "}
         <span class="small soft">A check replays the recorded steps; nothing is called.</span>

@@ -136,11 +136,12 @@ interface RowProps extends FiringReply {
 }
 
 function Row({ due, until, outcome, invocation_id: id, reason }: RowProps) {
+  const label =
+    typeof id === "string" ? <a href={linkTo(["invocations", id])}>{outcome}</a> : outcome;
   return (
     <li>
       <span class="users" title={escapeInvisible(reason ?? "")}>
-        <StateIcon state={MARKS[outcome] ?? outcome} />{" "}
-        {typeof id === "string" ? <a href={linkTo(["invocations", id])}>{outcome}</a> : outcome}{" "}
+        <StateIcon state={MARKS[outcome] ?? outcome} /> {label}{" "}
         <span class="soft">{oneLine(shortenIds(reason ?? ""))}</span>
       </span>
       <Time at={due} />

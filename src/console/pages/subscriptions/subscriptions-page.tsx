@@ -9,6 +9,7 @@ import { LoadStatus } from "../../parts/sentence.tsx";
 import { StateIcon } from "../../parts/state-icon.tsx";
 import { Ago } from "../../parts/time.tsx";
 
+const EXAMPLE = "stet subscriptions create kafka://main/orders service://Orders/receive";
 const EVERY_MS = 2_000;
 const MESSAGE_LENGTH_MAX = 400;
 /**
@@ -37,7 +38,7 @@ export function SubscriptionsPage() {
       <PageHead {...describe(value)} lead="Each record of a source becomes exactly one call." />
       <LoadStatus problem={problem} />
       {value.length === 0 && (
-        <EmptyState command="stet subscriptions create kafka://main/orders service://Orders/receive">
+        <EmptyState command={EXAMPLE}>
           A subscription reads a Kafka topic, or an outbox table in PostgreSQL:
         </EmptyState>
       )}

@@ -1,5 +1,6 @@
 /**
- * Ends the running call of a `cancelReplaced` singleton, even if the call cannot handle its cancellation.
+ * Ends the running call of a `cancelReplaced` singleton, even if the call cannot handle its
+ * cancellation.
  */
 import type {
   AttemptEvent,

@@ -38,7 +38,9 @@ export function applyBuiltIn(
   }
   const metadata = callStream(turn, { id, metadata: status.metadata }, { request, completionId });
   if (metadata === undefined) {
-    const bound = `An invocation can have ${ATTACHED_STREAMS_MAX} open writers and streams that close with it`;
+    const bound =
+      `An invocation can have ${ATTACHED_STREAMS_MAX} ` +
+      "open writers and streams that close with it";
     if (completionId === undefined) {
       turn.effects.push({ kind: "stream-send-refused", senderId: id, message: bound });
     }

@@ -23,8 +23,9 @@ export interface DialInHead {
 export const REQUEST_BYTES_MAX = 768 * 1024;
 
 /**
- * With this header, a node requests a head with the status `RECEIVED_STATUS` as soon as the handlers have
- * the request, before the head of their response. Earlier versions neither send nor honour it.
+ * With this header, a node requests a head with the status `RECEIVED_STATUS` as soon as the
+ * handlers have the request, before the head of their response. Earlier versions neither send nor
+ * honour it.
  */
 export const RECEIPT_HEADER = "stet-wants-receipt";
 export const RECEIVED_STATUS = 100;

@@ -1,4 +1,7 @@
-/** An item that is in at most one `IntrusiveQueue` at a time. Only `IntrusiveQueue` writes these fields. */
+/**
+ * An item that is in at most one `IntrusiveQueue` at a time. Only `IntrusiveQueue` writes these
+ * fields.
+ */
 export interface IntrusiveQueueItem<T extends IntrusiveQueueItem<T>> {
   line: IntrusiveQueue<T> | undefined;
   before: T | undefined;

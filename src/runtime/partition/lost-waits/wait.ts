@@ -23,7 +23,8 @@ export function receiverNameOf({
 }
 
 /**
- * Returns the `receiverNameOf` name of a sink, or undefined if it is a client or refers to a page of sinks.
+ * Returns the `receiverNameOf` name of a sink, or undefined if it is a client or refers to a page
+ * of sinks.
  */
 export function receiverNameOfSink(sink: ResponseSink): string | undefined {
   if (sink.kind !== "invocation") return undefined;

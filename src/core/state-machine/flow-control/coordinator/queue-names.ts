@@ -32,7 +32,8 @@ export function queueName(ticket: Ticket, needsUnits: boolean, tag?: string): st
   const root = rootOf(path);
   const units = !needsUnits ? NEEDS.nothing : ticket.mayOverspend ? NEEDS.rates : NEEDS.all;
   const needs = slotLevels === ALL_LEVELS && units === NEEDS.all ? "" : `-${slotLevels}-${units}`;
-  const queue = `${root}/${priority}${needs}${path.slice(root.length)}/${PATH_END_MARK}/${kindOf(ticket)}`;
+  const queue =
+    `${root}/${priority}${needs}${path.slice(root.length)}/` + `${PATH_END_MARK}/${kindOf(ticket)}`;
   return tag === undefined ? queue : withTag(queue, tag);
 }
 
