@@ -138,14 +138,8 @@ export class NodeSnapshots {
       await documents.write(snapshotFolder);
       await heartbeat.announce();
     };
-    const { retainedCount } = snapshots;
-    const archive = new ClusterArchive(snapshotFolder, {
-      identity,
-      retainedCount,
-      clock,
-      random,
-      logger,
-    });
+    const options = { identity, retainedCount: snapshots.retainedCount, clock, random, logger };
+    const archive = new ClusterArchive(snapshotFolder, options);
     const exporter = new SnapshotExporter({
       archive,
       triggers: {

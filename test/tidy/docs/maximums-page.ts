@@ -496,7 +496,7 @@ const OBJECT_LISTS: readonly Limit[] = [
     ["src/runtime/objects/search-index.ts", "WALKED_BYTES_MAX"],
     "the page ends early",
   ],
-  ["questions to partitions at a time, on one node", [LISTS, "ASKED_MAX"], "TOO_MANY_REQUESTS"],
+  ["questions to partitions at a time, on one node", [LISTS, "IN_FLIGHT_MAX"], "TOO_MANY_REQUESTS"],
   ["values of a scope's state, under encryption", [SCAN, "ENCRYPTED_ROWS_MAX"], "LIST_TOO_LARGE"],
   ["their size, with their keys", [SCAN, "ENCRYPTED_BYTES_MAX"], "LIST_TOO_LARGE"],
   [

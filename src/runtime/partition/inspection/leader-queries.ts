@@ -58,8 +58,8 @@ export const WATCH_QUERY: LeaderQuery<WatchRequest, WatchReply | undefined> = {
   request: watchRequestCodec,
   // Only local calls return undefined, so the codec never has to encode it.
   answer: watchReplyCodec as LeaderQuery<WatchRequest, WatchReply | undefined>["answer"],
-  find: async (request, { node, callerNodeId: askedBy }) =>
-    askedBy === node.nodeId ? undefined : node.watches.answer(askedBy, request),
+  find: async (request, { node, callerNodeId }) =>
+    callerNodeId === node.nodeId ? undefined : node.watches.answer(callerNodeId, request),
 };
 
 /** Runs one of the inspectors. */
