@@ -1,10 +1,10 @@
-// Who may import whom. `src/README.md` explains the wings.
+// Who may import whom. `src/README.md` explains the layers.
 
 /**
- * The wings of `src`, each with its folders. A wing imports `cluster/` and the wings above it, and
- * a folder imports those to its left. A wing without a list is one folder.
+ * The layers of `src`, each with its folders. A layer imports `cluster/` and the layers above it,
+ * and a folder imports those to its left. A layer without a list is one folder.
  */
-const WINGS: Readonly<Record<string, string>> = {
+const SRC_LAYERS: Readonly<Record<string, string>> = {
   core: `errors conditions messages model filter-words service-protocol journal state-machine
     records schedules api-types cluster-status`,
   platform:
@@ -69,8 +69,8 @@ const CLUSTER: Readonly<Record<string, readonly string[]>> = {
 
 /** The folders of `src` in their order. The files directly in it put a process together. */
 const ORDER = [
-  ...Object.entries(WINGS).flatMap(([wing, folders]) =>
-    folders === "" ? `src/${wing}` : folders.split(/\s+/).map((name) => `src/${wing}/${name}`),
+  ...Object.entries(SRC_LAYERS).flatMap(([layer, folders]) =>
+    folders === "" ? `src/${layer}` : folders.split(/\s+/).map((name) => `src/${layer}/${name}`),
   ),
   "src",
 ];
