@@ -100,7 +100,7 @@ function formsOf(option: Option): string[] {
 }
 
 /** The names that each entry of `exports` in `package.json` has, types included. */
-/** Revisions up to 3d3df94b have the folders of all wings directly in `src`. */
+/** Revisions up to 3d3df94b have the folders of all layers directly in `src`. */
 function sourceOf(root: string, path: string): string {
   const inWing = join(root, "src", path);
   return existsSync(inWing) ? inWing : join(root, "src", path.replace(/^\w+\//, ""));

@@ -11,7 +11,7 @@ const FOLDER = join(import.meta.dirname, "..", "..", "..", "src");
 function tagsOf(code: string, flags: readonly string[] = []): string[] {
   const program = `
     import { cachedDataVersionTag } from "node:v8";
-    import { tuneV8, withUsualFlags } from ${JSON.stringify(join(FOLDER, "platform/v8-flags.ts"))};
+    import { tuneV8, withDefaultV8Flags } from ${JSON.stringify(join(FOLDER, "platform/v8-flags.ts"))};
     const tell = () => console.log(String(cachedDataVersionTag()));
     ${code}`;
   const words = [...flags, "--input-type=module", "--eval", program];
@@ -28,7 +28,7 @@ test("a node sets its flags, and keeps compiled code that a plain start takes", 
   ];
   const [more] = tagsOf("tell()", tuned);
 
-  const [usual, ...later] = tagsOf("tell(); tuneV8(); tell(); withUsualFlags(tell); tell()");
+  const [usual, ...later] = tagsOf("tell(); tuneV8(); tell(); withDefaultV8Flags(tell); tell()");
 
   expect(more).not.toBe(usual);
   expect(later).toEqual([more, usual, more]);
