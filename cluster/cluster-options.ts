@@ -30,13 +30,18 @@ export interface NodePlatform {
 /** The state of one partition that a new cluster starts with. */
 export interface PartitionSeed {
   readonly partitionId: number;
-  /** Log index at which the image was taken. The new log continues after it. */
+  /** Log index at which the partition's snapshot was taken. The new log continues after it. */
   readonly index: number;
   /** Term of the record at `index`, or a later term. The new cluster's terms are higher. */
   readonly term: number;
-  /** Streams the image, in the format that the state machine wrote. It is read only once. */
+  /**
+   * Streams the partition's snapshot, in the format that the state machine wrote. It is read only
+   * once.
+   */
   chunks(): AsyncIterable<Uint8Array>;
-  /** Called when reading the image has failed. Returns another image to try, or `undefined`. */
+  /**
+   * Called when reading the snapshot has failed. Returns another snapshot to try, or `undefined`.
+   */
   replacement?(error: unknown): Promise<PartitionSeed | undefined>;
 }
 
@@ -47,23 +52,30 @@ export interface ClusterSeed {
    */
   readonly origin: string;
   /**
-   * The origin that the source cluster itself started from. A node also joins a running cluster
-   * that has this origin.
+   * The `origin` of the backup from which the source cluster was itself restored. If a running
+   * cluster has this origin, the node joins it instead of restoring.
    */
   readonly formerOrigin?: string | undefined;
   readonly partitionCount: number;
   /**
-   * The product's metadata documents. The cluster reads this field after it has read all images.
+   * The application's metadata documents. The cluster reads this field after it has read all
+   * partition snapshots.
    */
   readonly documents: readonly { readonly name: string; readonly contents: Uint8Array }[];
-  /** Partitions that are left out start empty. */
+  /** The snapshots of the partitions to restore. Partitions that are left out start empty. */
   readonly partitions: readonly PartitionSeed[];
 }
 
-/** Finds the seed of a new cluster, and writes its images into a node's engine. */
+/**
+ * Finds the initial data of a new cluster, such as a backup, and writes its partition snapshots
+ * into a node's storage engine.
+ */
 export interface SeedSource {
   find(): Promise<ClusterSeed>;
-  /** Replaces the tables of a partition by its image, durably. No state machine runs yet. */
+  /**
+   * Durably replaces a partition's rows with its snapshot. It is called before any state machine
+   * runs.
+   */
   write(engine: KeyValueEngine, partition: PartitionSeed, partitionCount: number): Promise<void>;
 }
 
@@ -83,7 +95,9 @@ export interface ClusterTiming {
   readonly heartbeatTicks: number;
   /** Time after which the replicas of a dead node are replaced; default ten minutes. */
   readonly replicaDeadAfterMs: number;
-  /** Time for which a node that has returned is given no leaders; default one minute. */
+  /**
+   * Time for which a node gets no partition leaderships after it comes back up; default one minute.
+   */
   readonly returnCooldownMs: number;
   /** Milliseconds between two rounds of leader balancing; zero turns balancing off. */
   readonly leaderBalanceIntervalMs: number;
@@ -131,16 +145,20 @@ export interface ClusterOptions {
    */
   readonly autoProvision?: boolean | undefined;
   /**
-   * The id that this node must get. Refused if it belongs or belonged to another data directory.
+   * The node id that this node must get. It is refused if the id belongs or belonged to another
+   * data directory.
    */
   readonly forceNodeId?: number | undefined;
   /** Names of the components that run here; replicas need `worker` and `log-server`. */
   readonly roles?: readonly string[];
   /** Failure domain, as region or region.zone. */
   readonly location?: string | undefined;
-  /** Name of the first node on this machine. Left out if this node is alone on its machine. */
+  /**
+   * Identifies this node's machine, by the name of the first node on it. Left out if this node is
+   * alone on its machine.
+   */
   readonly machine?: string | undefined;
-  /** Partitions to create with the cluster; default 12, ignored afterwards. */
+  /** Number of partitions of a new cluster; default 12. Ignored once the cluster exists. */
   readonly partitionCount?: number;
   /** Replication of a new cluster; ignored once the cluster exists. */
   readonly defaultReplication?: Replication;
@@ -176,7 +194,7 @@ export interface ClusterOptions {
   readonly isStarting?: () => boolean;
   /** Returns fields that the embedding program adds to the response of `cluster.status`. */
   readonly describeProgram?: () => Promise<object>;
-  /** Documents that `metadata.get` refuses to show. */
+  /** Names of the metadata documents that the RPC `metadata.get` refuses to return. */
   readonly secretDocuments?: readonly string[];
   /**
    * Returns whether a partition may drop a replica now. Polled at the partition's leader while such
@@ -216,9 +234,11 @@ export interface ClusterOptions {
     started: StartedParts,
   ): Promise<StateMachine>;
   /**
-   * Deletes everything that a partition's state machine has stored; resolves when that is durable.
+   * Deletes everything that a partition's state machine has stored, and resolves when that is
+   * durable.
    *
-   * Called after its replica has left this node, and before a new one starts; repeatable.
+   * Called after the partition's replica has left this node, and before a new replica starts. It
+   * must be idempotent.
    */
   dropStateMachine?(partitionId: number): Promise<void>;
   /** The metrics that the Raft groups record. */
@@ -274,7 +294,10 @@ export interface Cluster {
   groups(): readonly ReplicaStatus[];
   /** Logs of the partitions that have a replica here now, by ascending id. */
   partitions(): readonly PartitionLog[];
-  /** Returns the reports on this node's replicas, starting with the metadata group. */
+  /**
+   * Returns the status of this node's replicas in the JSON form that is sent to the placement
+   * controller and operators, starting with the metadata group.
+   */
   replicaStatus(): readonly ReplicaReport[];
   /**
    * Transfers every leadership of this node to other nodes. Resolves when that is done, when no

@@ -1,5 +1,5 @@
-// The few globals that pure folders may use in addition to the language itself. They only compute,
-// and use neither time nor I/O. All other platform globals are deliberately undeclared there.
+// Declares the few globals that folders of pure code (no I/O, no clock) may use besides the
+// language itself. All other platform globals are deliberately undeclared there.
 
 declare class TextEncoder {
   encode(text: string): Uint8Array<ArrayBuffer>;

@@ -14,7 +14,10 @@ import { createProgram, runProgram } from "#cli/program";
 import type { TestServerRequest } from "#cli/test-server-command";
 import { BUILD } from "#platform/version";
 
-/** The kind of run under which a successful command saves its compiled code. */
+/**
+ * The key under which a successful command caches its compiled code. Commands that call the node
+ * port load more code, and have a separate key.
+ */
 let kindOfCommand: "command" | "node-port-command" = "command";
 
 /** The start options of a node that a command runs for its own use. */

@@ -45,7 +45,10 @@ const START_STOP_MS = 1_000;
  */
 const CLUSTER_REQUEST_TIMEOUT_MS = 30_000;
 
-/** After this uptime, a node has compiled the code that the next start needs. */
+/**
+ * After this uptime, a node has compiled the code that its next start needs, so the compile cache
+ * is worth saving.
+ */
 const COMPILED_AFTER_MS = 5_000;
 
 type ExitCode = 0 | 1;
@@ -197,7 +200,7 @@ async function openCertificates(
   if (tls.mode === "off") return undefined;
   const { Certificates } = await import("#security/tls/certificates");
   const certificates = new Certificates({ ...environment, ...tls, files: tls });
-  // The cluster's own authority issues only certificates that its nodes accept.
+  // No self-check is needed: the cluster's own CA issues only certificates that its nodes accept.
   if (tls.certFile === new AccessFolder(tls.accessFolder).pathOf("certificate"))
     return certificates;
   const { checkOutsideCertificate } = await import("#security/tls/self-check");
@@ -226,7 +229,8 @@ function askClusterOf({ cluster }: RunningNode): CallCluster {
 function openTelemetry({ node, telemetry }: StetConfiguration, companion?: EmbeddingHost) {
   const { clusterName, nodeName, machine } = node;
   const metrics = createMetrics({ clusterName, nodeName, version: VERSION });
-  // Start at zero: a query for an increase would miss the first line of a new series.
+  // Export each level's counter from zero, since a metrics query for an increase would miss the
+  // first log line of a new series.
   const lineCounts = new Map<string, number>(
     ["error", "warn", "info", "debug"].map((level) => [level, 0]),
   );

@@ -28,7 +28,10 @@ export class ByteBudget {
     return true;
   }
 
-  /** Like `take`, but an empty budget also admits more than its limit. */
+  /**
+   * Counts the bytes if they fit, and returns whether it did. While nothing is held, it accepts any
+   * size, even above the limit.
+   */
   takeEvenIfOversized(bytes: number): boolean {
     if (this.#heldBytes > 0) return this.take(bytes);
     this.#heldBytes += bytes;

@@ -24,7 +24,7 @@ export interface OperatingSystem {
   readonly openFilesFolder: string;
   /** Returns the limit of open files, or undefined if there is none or it is unknown. */
   openFilesMax(): number | undefined;
-  /** The limit of this process's container; undefined if there is none. */
+  /** Returns the memory limit of this process's container, or undefined if there is none. */
   memoryLimitBytes(): number | undefined;
   /**
    * Returns a process's resident memory, or undefined if the process has ended or the system has no
@@ -68,7 +68,7 @@ export const LINUX: OperatingSystem = {
   openFilesFolder: "/proc/self/fd",
   openFilesMax: () => parseOpenFilesMax(readText("/proc/self/limits")),
   memoryLimitBytes() {
-    // Without a limit, this is 0 or an impossibly large number.
+    // Without a memory limit, Node returns 0 or an impossibly large number.
     const limit = process.constrainedMemory();
     return limit > 0 && limit < Number.MAX_SAFE_INTEGER ? limit : undefined;
   },
@@ -79,7 +79,7 @@ export const LINUX: OperatingSystem = {
   bootId: () => readText("/proc/sys/kernel/random/boot_id").trim(),
   startOf(processId) {
     const stat = readText(`/proc/${processId}/stat`);
-    // The name of the command is in parentheses and may contain anything.
+    // Split after the last ")": the command name in parentheses may itself contain spaces or ")".
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
     return fields[0] === "Z" || fields[0] === "X" ? "" : (fields[START_TIME_FIELD] ?? "");
   },
@@ -103,7 +103,7 @@ export const OTHER_UNIX: OperatingSystem = {
   socketPathBytesMax: 103,
   openFilesFolder: "/dev/fd",
   openFilesMax() {
-    // A child inherits the limit, which Node has raised at its start.
+    // Read the open-file limit in a child shell, which inherits it as Node raised it at startup.
     shellFilesMax ??= Number(attempt(() => run("/bin/sh", "-c", "ulimit -n")));
     return shellFilesMax || undefined;
   },
@@ -123,15 +123,18 @@ export const OTHER_UNIX: OperatingSystem = {
   hideMemoryFromDumps: () => undefined,
 };
 
-/** Windows cannot sync a folder, and has no signal for a graceful stop. */
+/**
+ * A node refuses to run on Windows, which cannot sync a folder and has no signal for a graceful
+ * stop.
+ */
 const WINDOWS: OperatingSystem = {
   ...OTHER_UNIX,
   refusal: "A node of Stet does not run on Windows itself. Install and start it in WSL 2",
 };
 
 /**
- * The current system. It is selected by the kernel's name, which a test can replace while native
- * packages still find their files.
+ * The current operating system. It is selected by `os.type()`, which a test can replace without
+ * affecting how native packages find their binaries.
  */
 export const operatingSystem: OperatingSystem =
   { Linux: LINUX, Windows_NT: WINDOWS }[type()] ?? OTHER_UNIX;

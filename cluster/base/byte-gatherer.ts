@@ -1,4 +1,7 @@
-/** Chunks below this size are copied together; the copies are made in blocks of this size. */
+/**
+ * Size of the blocks into which small chunks are copied. A chunk of this size or more is not
+ * copied.
+ */
 const BLOCK_BYTES = 16 * 1024;
 
 /**

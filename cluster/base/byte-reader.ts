@@ -20,7 +20,10 @@ export function decodeUtf8(bytes: Uint8Array): string {
   }
 }
 
-/** The count that an object in a list adds toward `itemsMax`. A number or a string adds one. */
+/**
+ * The weight of a decoded object in the limit on a message's list items (`itemsMax`). A number or a
+ * string weighs one.
+ */
 const OBJECT_COST = 10;
 
 /** Reads protobuf from a buffer that it does not copy. All methods throw `WireFormatError`. */
@@ -32,8 +35,8 @@ export class ByteReader {
   #itemCost = 0;
 
   /**
-   * @param itemsMax the most numbers and strings that a message's lists may hold, or a tenth as
-   *   many objects, since two bytes can decode to a hundred in memory. Stored data needs no limit:
+   * @param itemsMax the most items that a message's lists may hold in total. An object counts as
+   *   ten items, since two encoded bytes can take a hundred in memory. Stored data needs no limit:
    *   it was checked when it was received.
    */
   constructor(bytes: Uint8Array, itemsMax = Number.POSITIVE_INFINITY) {
@@ -67,12 +70,12 @@ export class ByteReader {
     this.#end = outerEnd;
   }
 
-  /** Counts a number or a string of a list toward `itemsMax`. */
+  /** Counts a number or string in a list, and throws if the message then exceeds its item limit. */
   countItem(): void {
     if (++this.#itemCost > this.#itemsMax) this.#refuseItems();
   }
 
-  /** Counts an object of a list toward `itemsMax`. */
+  /** Counts an object in a list, and throws if the message then exceeds its item limit. */
   countObject(): void {
     this.#itemCost += OBJECT_COST;
     if (this.#itemCost > this.#itemsMax) this.#refuseItems();

@@ -14,9 +14,11 @@ const LOW_BITS = 2 ** 32;
 /** Extra space after a large value, so that small values that follow do not double the buffer. */
 const SPARE_BYTES = 256;
 
-/** Size of the chunk that short results of `finishShared` share. */
+/** Size of the buffer that several small encoded messages share; see `finishShared`. */
 const CHUNK_BYTES = 64 * 1024;
-/** If less than this remains of a chunk, the next result begins in a new chunk. */
+/**
+ * If fewer bytes than this remain in the shared buffer, the next message starts in a new buffer.
+ */
 const CHUNK_REST_MIN = 8 * 1024;
 /** Buffers larger than this are handed to the caller or dropped, not reused. */
 const KEPT_BYTES_MAX = 1024 * 1024;

@@ -1,6 +1,6 @@
 /**
- * The keys are copied to a new `Map` after `removals` removals, plus `perKey` for each key. By then
- * the copy is worth its cost.
+ * The number of removals after which the keys are copied to a new `Map`: `removals`, plus `perKey`
+ * for each key in the map. That amortizes the cost of the copy.
  */
 const RENEWAL = { removals: 32, perKey: 4 };
 

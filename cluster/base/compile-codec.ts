@@ -36,8 +36,8 @@ interface CompiledField {
 }
 
 /**
- * Key of the fields that only a newer version knows. They are copied with a message's other
- * properties.
+ * The property under which a decoded message keeps the fields that only a newer version knows.
+ * Spreading the message copies it too.
  */
 const UNKNOWN = Symbol("unknown fields");
 
@@ -87,7 +87,8 @@ function compileLater<T>(
 ): Codec<T> {
   const make = (text: string): unknown =>
     new Function(...Object.keys(scope), `"use strict"; return ${text}`)(...Object.values(scope));
-  // A copy of the codec keeps calling these two stubs, so they must compile only once.
+  // These stubs compile the real function and replace themselves. A copy of the codec object keeps
+  // calling the stubs, so they must check whether it is already compiled.
   const write: Write = (writer, value) => {
     if (codec.write === write) codec.write = make(textOf().write) as Write;
     codec.write(writer, value);

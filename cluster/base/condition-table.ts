@@ -1,9 +1,12 @@
 /**
- * The conditions that `cluster/` reports or reads. The application includes these rows in its own
- * table. Codes are public, so never rename or reuse one.
+ * The health conditions (problems shown to operators) that `cluster/` reports or reads. The
+ * application includes these rows in its own table. Codes are public, so never rename or reuse one.
  */
 
-/** The definition of one kind of condition. */
+/**
+ * The definition of one kind of health condition: its severity, its texts for operators, and its
+ * timing.
+ */
 export interface ConditionKind {
   /** The component that the condition concerns. */
   readonly component: string;
@@ -14,8 +17,8 @@ export interface ConditionKind {
    */
   readonly severity: "critical" | "warning" | "notice";
   /**
-   * Makes `/health` respond with 503, because other nodes can do what this node cannot. Set it only
-   * if restarting or avoiding this node helps, since that is how probes react.
+   * If set, `/health` responds with 503 while the condition is active. Set it only if restarting or
+   * avoiding this node helps, since that is how probes react.
    */
   readonly isNodeUnfit?: true;
   /** Describes the problem, in a sentence without a final period. Details may be appended. */

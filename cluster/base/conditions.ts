@@ -5,7 +5,7 @@ import type { ClusterConditionCode, ConditionKind } from "./condition-table.ts";
  * fields differs.
  */
 export interface ConditionSubject {
-  /** -1 for the metadata group. */
+  /** The affected partition's id, or -1 for the metadata group. */
   readonly partition?: number;
   readonly node?: number;
   readonly deployment?: string;
@@ -15,13 +15,21 @@ export interface ConditionSubject {
   readonly setting?: string;
 }
 
-/** The subject of a condition, with details of this occurrence. */
+/**
+ * One report of a health condition: the affected partition, node or other subject, with details.
+ */
 export interface ConditionFinding extends ConditionSubject {
-  /** Completes the meaning in the table, as in "The log cannot be written any more: EIO". */
+  /**
+   * Text that is appended to the condition's general message, such as "EIO" in "The log cannot be
+   * written any more: EIO".
+   */
   readonly detail?: string;
 }
 
-/** A current problem, with the texts from `CONDITION_KINDS`. */
+/**
+ * An active health condition: a current problem, with its message and advice from
+ * `CONDITION_KINDS`.
+ */
 export interface Condition extends ConditionSubject {
   readonly code: string;
   readonly component: string;
@@ -65,8 +73,8 @@ export const NOOP_CONDITIONS: Conditions<string> = {
 };
 
 /**
- * Separates notices from other conditions, because scripts and earlier versions treat every listed
- * condition as a fault.
+ * Separates the health conditions of severity `notice` from the rest, because scripts and earlier
+ * versions treat every entry in `conditions` as a fault.
  */
 export function splitNotices(all: readonly Condition[]): {
   readonly conditions: readonly Condition[];

@@ -114,7 +114,8 @@ function findDamage(bytes: Uint8Array): number {
   );
   let offset = 0;
   while (offset < bytes.length && bytes[offset] === mended[offset]) offset++;
-  // The invalid sequence may begin with the same bytes as the replacement character.
+  // Go back to the start of the replacement character, whose first bytes may equal those of the
+  // invalid sequence.
   while (((mended[offset] ?? 0) & 0xc0) === 0x80) offset--;
   return offset;
 }

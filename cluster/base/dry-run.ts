@@ -1,19 +1,20 @@
 /**
- * Ensures that a request for a dry run is never carried out by an operation that has no dry run.
+ * Detects a dry-run flag that an operation would ignore, so that the request is refused instead of
+ * being carried out for real.
  */
 
 /**
  * Matches names such as `dry_run`, `dryRun`, `isDryRun`, `--dry-run` and the header `x-dry-run`.
  */
 const WORD = /^[-_]{0,2}(?:(?:is|x|stet|x-stet|x-restate)[-_. ]?)?dry[-_. ]?run$/i;
-/** Values that request a real run, which every operation supports. */
+/** Values of a dry-run flag that mean "no dry run". Every operation accepts them. */
 const NO: ReadonlySet<unknown> = new Set([false, "false", null, undefined]);
 
 /**
- * Returns the name of a member that requests a dry run in a way that the operation would not
- * notice. Nested members are not checked: they are users' data, such as an input or state.
+ * Returns the name of a request field that asks for a dry run but that the operation would ignore.
+ * Nested fields are not checked: they are users' data, such as an input or state.
  * @param members an object, or a list of objects
- * @param own the only name that the operation understands here
+ * @param own the name of the operation's own dry-run field, if it has one
  */
 export function findStrayDryRun(members: unknown, own?: string): string | undefined {
   for (const item of Array.isArray(members) ? members : [members]) {

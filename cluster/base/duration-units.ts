@@ -119,7 +119,9 @@ export class DurationComponents {
   }
 }
 
-/** A parsed duration, before the checks that both notations share. */
+/**
+ * A duration's components and sign, as parsed from either notation and before the final validation.
+ */
 export interface ParsedDuration {
   readonly components: DurationComponents;
   readonly negative: boolean;

@@ -72,7 +72,7 @@ function takeClockPart(cursor: DurationCursor, label: string): bigint {
 }
 
 function takeUnit(cursor: DurationCursor): DurationUnit {
-  // The longest unit name wins; anything after it is the rest of the text (`1h30m`, `1sx`).
+  // Match the longest unit name, and leave what follows it unread, as `30m` in `1h30m`.
   const word = cursor.take(UNIT_NAME)?.trimStart() ?? "";
   for (let length = word.length; length > 0; length--) {
     const unit = FRIENDLY_UNITS.get(word.slice(0, length));

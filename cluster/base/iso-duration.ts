@@ -59,7 +59,10 @@ export function parseIsoDuration(text: string): ParsedDuration {
   return { components, negative };
 }
 
-/** Parses the components of one part and returns their count. A fraction ends the part. */
+/**
+ * Parses the components of the date part or the time part, and returns their count. A component
+ * with a fraction must be the last.
+ */
 function parseComponents(
   cursor: DurationCursor,
   part: Part,

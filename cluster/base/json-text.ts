@@ -127,7 +127,7 @@ export function splitList(json: string): readonly string[] {
 export function printJson(value: unknown): string {
   if (value instanceof JsonText) return value.text;
   try {
-    // Most values contain no `JsonText`.
+    // Try the native serializer first, since most values contain no `JsonText`.
     return JSON.stringify(value) ?? "null";
   } catch (error) {
     if (error !== HOLDS_TEXT) throw error;

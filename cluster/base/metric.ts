@@ -4,7 +4,7 @@ export interface Counter {
   add(count?: number): void;
 }
 
-/** A level that goes up and down. */
+/** A metric whose value can go up and down. */
 export interface Gauge {
   set(value: number): void;
   add(difference: number): void;

@@ -35,7 +35,7 @@ export type OperationSubject =
   | "kafka"
   /** Rules of flow control, and paused queues. */
   | "rules"
-  /** Saved views of the console, and notes on known causes. */
+  /** Data that users of the console share: saved views, and notes on known causes of failures. */
   | "board"
   /** Nodes, partitions, documents and settings of the cluster. */
   | "cluster"
@@ -64,8 +64,8 @@ export interface Operation {
    */
   readonly withholdsPayloads?: boolean | undefined;
   /**
-   * True if the operation shows and changes only what a token's limits allow. Tokens with limits
-   * may use only such operations.
+   * True if the operation respects the restrictions of an access token, in both what it shows and
+   * what it changes. Restricted tokens may use only such operations.
    */
   readonly keepsLimits?: boolean | undefined;
 }
@@ -78,7 +78,10 @@ export function isPublicOperation({ access, subject }: Operation): boolean {
   return access === "read" && subject === "server";
 }
 
-/** An operation without its port and name, as a row of a table that supplies both. */
+/**
+ * The access kind, subject and description of an operation. The table that lists it adds the port
+ * and name.
+ */
 export type OperationSpec = Pick<Operation, "access" | "subject" | "text">;
 
 export function read(subject: OperationSubject, text: string): OperationSpec {

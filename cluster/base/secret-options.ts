@@ -8,7 +8,7 @@ export type GuardedOptions = Readonly<Record<string, string | Secret>>;
 
 const SECRET_NAMES = [
   /pass(word|phrase)|secret|token|credential|\bkey(store)?\b|key(_pem)?$/i,
-  // Kafka's settings that contain a user or a whole login.
+  // Kafka settings whose value contains a user name or complete login credentials.
   /jaas|user(name|\.info)|bearer\.config/i,
 ];
 
@@ -42,7 +42,10 @@ export function maskSecrets(options: GuardedOptions): Options {
   return revealOptions(mapSecrets(options, () => SECRET_MASK));
 }
 
-/** Changes the secrets of guarded options, for the document that stores them. */
+/**
+ * Returns a copy of the options with `change` applied to each `Secret`. Used when they are stored
+ * in a metadata document.
+ */
 export function changeSecrets(
   options: GuardedOptions,
   change: (secret: Secret) => Secret,

@@ -6,13 +6,13 @@ import { change, type Operation, type OperationSpec, read, readPayloads } from "
  */
 export type AllowedCallers = "members" | "joining" | "tools";
 
-/** Services that a node may call before it belongs to a cluster. */
+/** RPC services that a node may call before it belongs to a cluster. */
 const FOR_JOINING = {
   "cluster.introduce": read("cluster", "Tell a node without a cluster whether there is one"),
   "cluster.join": change("cluster", "Make a node a member"),
 };
 
-/** Services that commands may call on any node. */
+/** RPC services that CLI commands and other tools may call on any node. */
 const FOR_TOOLS = {
   "cluster.provision": change("cluster", "Create the cluster on a node that belongs to none"),
   "cluster.status": read("cluster", "Show nodes and partitions, and what is wrong with them"),
@@ -51,7 +51,8 @@ const FOR_TOOLS = {
   "partitions.rebuild": change("cluster", "Rebuild a replica from the others"),
   "config.get": read("cluster", "Show the settings of the cluster"),
   "config.set": change("cluster", "Change the settings of the cluster"),
-  // Documents include the headers for deployments, which may be secrets.
+  // Metadata documents count as payloads, since they include deployments' headers, which may be
+  // secret.
   "metadata.get": readPayloads("everything", "Get a document of the cluster"),
   "metadata.put": change("everything", "Replace a document of the cluster"),
   "metadata.list": read("cluster", "List the documents of the cluster"),
@@ -75,7 +76,9 @@ const FOR_TOOLS = {
   "keys.destroy": change("everything", "Make the data of a scope unreadable for ever"),
 };
 
-/** Services that members call on each other. The first ones concern the cluster itself. */
+/**
+ * RPC services that only cluster members may call. Those that manage the cluster are listed first.
+ */
 const FOR_MEMBERS = {
   "cluster.report": read("cluster", "Tell how this node and its replicas are"),
   "cluster.transfer-leader": change("cluster", "Hand over a partition that this node leads"),
@@ -133,19 +136,19 @@ const FOR_MEMBERS = {
   ),
 };
 
-/** Name of a service of the node port. */
+/** Name of an RPC service on the node port, which serves other nodes and tools. */
 export type ServiceName =
   | keyof typeof FOR_JOINING
   | keyof typeof FOR_TOOLS
   | keyof typeof FOR_MEMBERS;
 
 /**
- * Name of a service for tools. `tool-requests.ts` declares each one's request limits and audit
- * fields.
+ * Name of an RPC service that tools such as the CLI may call. `tool-requests.ts` declares each
+ * one's request limits and audit fields.
  */
 export type ToolServiceName = keyof typeof FOR_TOOLS;
 
-/** A service of the node port: an operation that is restricted to certain callers. */
+/** An RPC service on the node port, with the kinds of caller that may use it. */
 export interface NodeService extends Operation {
   readonly name: ServiceName;
   readonly callers: AllowedCallers;
@@ -179,8 +182,8 @@ const stream = {
 } as const;
 
 /**
- * The Raft and snapshot streams between members. The stream of calls is not listed, since each call
- * on it has its own service.
+ * The Raft and snapshot gRPC streams between members, as operations to authorize. The stream that
+ * carries RPCs is not listed, since each RPC on it is authorized separately.
  */
 export const STREAMS: Readonly<
   Record<"raft" | "snapshot", Operation & { readonly callers: AllowedCallers }>

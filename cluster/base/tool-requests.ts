@@ -1,8 +1,8 @@
 import type { ToolServiceName } from "./service-table.ts";
 
 /**
- * Describes the request of a service for tools, both on the node port and as a route of the admin
- * API.
+ * The audit fields, dry-run support and size limit of an RPC that tools may call. They apply on the
+ * node port and in the admin API alike.
  */
 export interface ToolRequest {
   /**
@@ -27,12 +27,12 @@ function records(target: readonly string[], ...details: readonly string[]): Tool
   return { records: { target, details } };
 }
 
-/** For services whose audit entry needs nothing but the service's name. */
+/** The description of a request whose audit entry records only the name of the RPC service. */
 const NAME_ONLY = records([]);
 
 /**
- * The type requires a row for every service for tools, so a new service does not compile without
- * one.
+ * Describes the request of each RPC service that tools may call. The type makes a missing row a
+ * compile error.
  */
 const TABLE: Readonly<Record<ToolServiceName, ToolRequest>> = {
   "cluster.provision": {
@@ -84,5 +84,5 @@ const TABLE: Readonly<Record<ToolServiceName, ToolRequest>> = {
   "keys.destroy": records(["scope"]),
 };
 
-/** The request descriptions, by service name. */
+/** The audit fields and limits of each RPC that tools may call, by service name. */
 export const TOOL_REQUESTS: ReadonlyMap<string, ToolRequest> = new Map(Object.entries(TABLE));

@@ -26,7 +26,7 @@ export function isSegment(text: string): boolean {
  * resolved, such as those that are displayed or passed on as text.
  */
 export function encodeSegment(text: string): string {
-  // Half of a surrogate pair has no encoding.
+  // Replace lone surrogates, on which `encodeURIComponent` would throw.
   return encodeURIComponent(text.replace(/\p{Surrogate}/gu, "\uFFFD"));
 }
 

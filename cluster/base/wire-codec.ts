@@ -33,8 +33,8 @@ export interface Field<T> {
   readonly codec: Pick<Codec<unknown>, "wireType" | "primitive"> | undefined;
   initial(): T;
   /**
-   * Never set. It exists for the type checker, so that an always-written field cannot be declared
-   * for a property that may be absent.
+   * Never set at runtime. It makes the type checker reject a required field for an optional
+   * property.
    */
   readonly accepts?: (value: T) => void;
 }
@@ -77,7 +77,10 @@ export function text<T extends string>(): Codec<T> {
   return string as unknown as Codec<T>;
 }
 
-/** One of a fixed list of words, stored as its position; the list only grows at its end. */
+/**
+ * Creates the codec of a string enum, which is stored as the index in `words`. Add new words only
+ * at the end.
+ */
 export function word<const T extends string>(...words: readonly T[]): Codec<T> {
   const positions = new Map(words.map((item, position) => [item, position]));
   return {

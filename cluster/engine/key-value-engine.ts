@@ -15,7 +15,7 @@ export interface KeyValueRow {
 
 /** Options of `scan` and `iterate`. */
 export interface ScanOptions {
-  /** Most rows to return; for `iterate`, the total. */
+  /** The most rows to return. For `iterate`, it limits the total over all pages. */
   readonly limit?: number;
   /**
    * A page of `scan` may end before `limit` once its values reach this many bytes. `iterate` treats
@@ -81,7 +81,10 @@ export interface KeyValueEngine extends KeyValueReader {
    * data remains.
    */
   compact?(): Promise<void>;
-  /** Returns the engine's statistics, including those of `properties` that it supports. */
+  /**
+   * Returns the engine's statistics, including the values of the requested RocksDB `properties`
+   * that it supports.
+   */
   statistics(properties: readonly string[]): Promise<EngineStatistics>;
   /**
    * Waits for running operations, then closes. It is a bug if snapshots or iterators are still

@@ -57,14 +57,14 @@ const PIECE_ROWS_MAX = 4_096;
 /** Rows per native read in a snapshot that may contain large values. */
 const FEW_ROWS_MAX = 8;
 /**
- * An iteration with few rows per read yields its rows after this many reads or bytes. Each restart
- * after that costs a seek.
+ * Limits for iterating over large values a few rows at a time: after this many native reads or
+ * bytes, the buffered rows are yielded. Continuing after that costs a seek.
  */
 const FEW_READS_MAX = 128;
 const FEW_BYTES_MAX = 4 * 1024 * 1024;
 /**
- * Rows per native read for a page with `bytesMax`, if blob files total more than
- * `CAREFUL_BYTES_MIN`.
+ * Rows per native read in a scan that has a byte limit. It applies only if the store's blob files
+ * total more than `CAREFUL_BYTES_MIN`.
  */
 const CAREFUL_ROWS = 16;
 const CAREFUL_BYTES_MIN = 64 * 1024 * 1024;
@@ -76,7 +76,7 @@ const BLOB_BYTES = "rocksdb.live-blob-file-size";
 const STATISTICS_EXCEPT_DETAILED_TIMERS = 3;
 const STATISTICS_PROPERTY = "rocksdb.options-statistics";
 
-/** The part of the untyped binding that is used here. */
+/** The methods of the untyped RocksDB binding's iterator that this file uses. */
 interface NativeIterator extends AsyncIterable<KeyValueRow> {
   on(event: "data", listener: (row: KeyValueRow) => void): this;
   on(event: "close", listener: () => void): this;
@@ -310,7 +310,10 @@ class RocksDbSnapshot extends SessionReader implements KeyValueSnapshot {
     }
   }
 
-  /** Iterates with one row per native read after large rows, and eight after small rows. */
+  /**
+   * Iterates over a range with little memory. Each native read fetches one row if the previous rows
+   * were large, and eight if they were small.
+   */
   async *#iterateFew({ start, end }: KeyRange): AsyncGenerator<KeyValueRow> {
     let next = start;
     for (let capacity = 1; ; ) {
@@ -328,8 +331,9 @@ class RocksDbSnapshot extends SessionReader implements KeyValueSnapshot {
   }
 
   /**
-   * Yields the rows from the first key of `bounds` up to, but excluding, the last. `bounds` lists
-   * every key in that range. The range is halved until each piece is small enough.
+   * Yields the rows from the first key of `bounds` up to, but excluding, its last key. `bounds`
+   * lists every key in that range. The range is halved until each half is small enough to read in
+   * one scan.
    */
   async *#iteratePieces(bounds: readonly Uint8Array[]): AsyncGenerator<KeyValueRow> {
     const limit = bounds.length - 1;
@@ -415,8 +419,8 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
   }
 
   /**
-   * Closes the store. Writes that wait for disk space are abandoned, since their writer has them in
-   * a log.
+   * Closes the store. Writes that wait for disk space are abandoned, since they can be replayed
+   * from the Raft log.
    */
   async close(): Promise<void> {
     this.#closing.abort();
@@ -433,7 +437,8 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
         await this.#writeTogether(writes);
         for (const write of writes) write.resolve();
       } catch (error) {
-        // A later batch must not become visible without this one.
+        // Remember the failure and refuse all later batches, since they must not become visible
+        // without this batch.
         const isFirst = this.#failure === undefined;
         this.#failure ??= error;
         for (const write of writes) write.reject(error);

@@ -1,4 +1,4 @@
-/** Kind of one operation in a batch. */
+/** The code of a put in `WriteBatch.kinds`. The codes of the other operations follow. */
 export const PUT = 0;
 export const DELETE = 1;
 export const DELETE_RANGE = 2;
@@ -11,9 +11,12 @@ export const DELETE_RANGE = 2;
  */
 export class WriteBatch {
   readonly kinds: number[] = [];
-  /** Key, or start of the range. */
+  /** Each operation's key or, for a range deletion, the start of its range. */
   readonly first: Uint8Array[] = [];
-  /** Value, end of the range, or (for a delete) the key again. */
+  /**
+   * Each operation's second argument: the value of a put, the end of a deleted range, or the key
+   * again for a delete.
+   */
   readonly second: Uint8Array[] = [];
   #bytes = 0;
 

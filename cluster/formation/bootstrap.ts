@@ -49,7 +49,7 @@ export interface BootstrapResult {
   readonly member: MemberIdentity;
   /** Nodes to connect to until the metadata documents have been replicated to this node. */
   readonly nodes: JoinReply["nodes"];
-  /** Set only on the node that created the cluster. */
+  /** The new cluster's settings. Set only on the node that created the cluster. */
   readonly provisioned: ProvisionedSettings | undefined;
 }
 
@@ -103,7 +103,10 @@ export class Bootstrap {
   readonly #transport: NodeTransport;
   readonly #engine: KeyValueEngine;
   readonly #staging: Promise<StagedSeed | undefined>;
-  /** Set once staging has finished, which can take minutes. */
+  /**
+   * The data to restore, if any. Set once it has been written to the engine, which can take
+   * minutes.
+   */
   #seed: StagedSeed | undefined;
   /**
    * True if this node was configured to restore a cluster that another node has already restored.
@@ -191,7 +194,8 @@ export class Bootstrap {
     // This node must never create an empty cluster beside the restored one.
     if (this.#isRestoredElsewhere) return "never";
     if (autoProvision === false) return "never";
-    // A node that has the images to restore creates the cluster itself.
+    // A node that has snapshots to restore creates the cluster itself, without waiting to be
+    // chosen.
     return autoProvision === true || seed !== undefined ? "at-once" : "when-chosen";
   }
 
@@ -232,9 +236,9 @@ export class Bootstrap {
   }
 
   /**
-   * Discards the staged seed in order to join a cluster that was restored from the same seed. If
-   * several nodes are configured to restore it, one does and the others join. Throws `CONFLICT` for
-   * any other cluster.
+   * Discards the data that this node has staged for a restore, in order to join a cluster that was
+   * restored from the same data. If several nodes are configured to restore, one does and the
+   * others join. Throws `CONFLICT` for any other cluster.
    */
   async #giveUpSeed({ seedOrigin }: JoinReply, { origin }: StagedSeed): Promise<void> {
     if (seedOrigin === undefined || seedOrigin !== origin) {
@@ -253,7 +257,7 @@ export class Bootstrap {
     return new ClusterSearch({
       calls: this.#transport,
       seedAddresses,
-      // A caller that supplies its own transport has its own host names too, so do not use DNS.
+      // Use DNS only with the default transport: a custom transport has its own host names.
       ...(this.#options.createTransport === undefined ? { addressesBehind, isUnknownName } : {}),
       registration: registrationOf(this.#options, this.#directory),
       choice: this.#choice,
@@ -282,7 +286,7 @@ export class Bootstrap {
           "another number, start the node with worker.snapshots.restore-partitions",
       );
     }
-    // Only this node has the images; other nodes get their replicas when they join.
+    // Only this node has the restored data; other nodes get their replicas when they join.
     return { ...settings, partitionCount };
   }
 
@@ -361,7 +365,10 @@ export function settingsOfNewCluster(
   return { partitionCount, nodeCopies, zoneCopies, expectedNodes };
 }
 
-/** Settings of a cluster that an earlier version created, whose partition table exists. */
+/**
+ * Returns the settings to assume for a single-node cluster that an earlier version created, and
+ * that already has a partition table.
+ */
 export function settingsOfEarlierVersion(partitionCount: number): ProvisionedSettings {
   return { partitionCount, nodeCopies: 1, zoneCopies: 1, expectedNodes: 1 };
 }

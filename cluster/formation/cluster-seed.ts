@@ -1,4 +1,6 @@
-/** Starts a new cluster from images of another cluster's partitions. */
+/**
+ * Starts a new cluster from a seed: snapshots of another cluster's partitions, such as a backup.
+ */
 
 import { ClusterError } from "#base/cluster-error";
 import { type KeyValueEngine, WriteBatch } from "#engine";
@@ -16,11 +18,15 @@ import {
 import type { Replication } from "../placement/replication.ts";
 
 /**
- * A seed whose images are completely and durably in the engine. Earlier versions instead staged the
- * images among the received snapshots, where a replica finds them when it starts.
+ * A seed (the data to restore) whose partition snapshots are completely and durably in the engine.
+ * Earlier versions instead stored them among the received Raft snapshots, where a replica finds
+ * them when it starts.
  */
 export interface StagedSeed {
-  /** Undefined if an earlier version staged the seed. */
+  /**
+   * Identifies the source of the restored data, such as a backup. Undefined if an earlier version
+   * staged that data.
+   */
   readonly origin?: string;
   readonly partitionCount: number;
   readonly documents: readonly { readonly name: string; readonly base64: string }[];
@@ -28,29 +34,36 @@ export interface StagedSeed {
 }
 
 /**
- * Name of the document that records the origin of the cluster's seed. A cluster that started empty
- * has none.
+ * Name of the metadata document that identifies the backup or snapshots from which the cluster was
+ * restored. A cluster that started empty has none.
  */
 const ORIGIN_DOCUMENT = "cluster/seed-origin";
 const SEED_NAME = ".cluster-seed";
-/** Marks that staging has begun: the engine may hold rows of images, which are not valid yet. */
+/**
+ * Contents of the marker file while snapshots are being restored. The engine may then hold rows
+ * that are not valid yet.
+ */
 const BEGUN = "begun\n";
 const FINISHED = "finished\n";
-/** The most replacement images to try for one partition. It is more than operators keep. */
+/**
+ * The most fallback snapshots to try if a partition's snapshot cannot be restored. It is more than
+ * operators keep.
+ */
 const REPLACEMENTS_MAX = 300;
 
-/** The data directory and engine in which a seed is staged. */
+/** The data directory and storage engine into which a new cluster's initial data is written. */
 export interface SeedStorage {
   readonly directory: DataDirectory;
   readonly engine: KeyValueEngine;
 }
 
 /**
- * Stages the seed: writes the images that a cluster created on this node starts with into the
- * engine. Once the node belongs to a cluster, an unfinished seed is resumed, whether or not it is
- * still configured. Before that, only the current configuration counts.
- * @param findOrigins returns the seed origins of other nodes' clusters. Nothing is staged if one of
- *   them matches this seed, or if such a cluster exists and the seed can no longer be found.
+ * Writes the seed (the partition snapshots that a new cluster starts from) into this node's engine.
+ * Once the node belongs to a cluster, an unfinished restore is resumed, whether or not it is still
+ * configured. Before that, only the current configuration counts.
+ * @param findOrigins returns the sources from which other nodes' clusters were restored. Nothing is
+ *   written if one of them matches this seed, or if such a cluster exists and the seed can no
+ *   longer be found.
  */
 export async function stageSeed(
   options: ClusterOptions,
@@ -69,8 +82,8 @@ export async function stageSeed(
   const source = options.seed;
   if (source === undefined) return undefined;
   const seed = await source.find().catch(async (error: unknown) => {
-    // Restore settings stay configured after the restore, and by now the store may hold more
-    // backups, or none.
+    // A missing backup is no error if a restored cluster exists: the restore settings stay
+    // configured, and by now the object store may hold more backups, or none.
     if ((await findOrigins()).length === 0) throw error;
     options.logger.warn("Nothing is restored: this node joins the restored cluster", { error });
     return undefined;
@@ -85,7 +98,9 @@ export async function stageSeed(
   });
 }
 
-/** True if the engine has nothing but the images of an earlier start that created no cluster. */
+/**
+ * True if an earlier start wrote snapshots into the engine for a restore, but created no cluster.
+ */
 export function hasAbandonedSeed(directory: DataDirectory): boolean {
   return (
     directory.identity.nodeId === 0 && (directory.readText(SEED_NAME) ?? FINISHED) !== FINISHED
@@ -106,20 +121,24 @@ async function* untilAborted(chunks: AsyncIterable<Uint8Array>, options: Cluster
 }
 
 /**
- * Removes a staged seed by deleting all of the product's keys. Only for a node that belongs to no
- * cluster yet.
+ * Discards the data that was staged for a restore, by deleting all of the application's keys. Only
+ * for a node that belongs to no cluster yet.
  */
 export async function discardSeed({ directory, engine }: SeedStorage): Promise<void> {
   const batch = new WriteBatch();
   batch.deleteRange(Uint8Array.of(0), Uint8Array.of(0xff));
   await engine.write(batch);
   await engine.flush();
-  // If the node joins a cluster instead, it needs the disk space for its replicas.
+  // Free the disk space now: if the node joins a cluster instead of restoring, its replicas need
+  // it.
   await engine.compact?.();
   finishSeed(directory);
 }
 
-/** Returns the origin of the cluster's seed, according to this node's copy of the metadata. */
+/**
+ * Returns the id of the backup or snapshots from which the cluster was restored, if any, from this
+ * node's copy of the metadata.
+ */
 export async function seedOriginOf(metadata: Metadata): Promise<string | undefined> {
   const document = await metadata.get(ORIGIN_DOCUMENT);
   return document && new TextDecoder().decode(document.contents);
@@ -151,7 +170,8 @@ async function stageImages(
 }
 
 /**
- * Writes a partition's image, or a replacement if that fails. Returns the image that was written.
+ * Writes a partition's snapshot into the engine, trying fallback snapshots if that fails. Returns
+ * the snapshot that was written.
  */
 async function stageImage(
   wanted: PartitionSeed,
@@ -170,14 +190,18 @@ async function stageImage(
   }
 }
 
-/** Marks the seed as finished, once the logs of all partitions begin after their images. */
+/**
+ * Marks the restore as finished. Call it once every partition's log starts after its restored
+ * snapshot.
+ */
 export function finishSeed(directory: DataDirectory): void {
   directory.writeText(SEED_NAME, FINISHED);
 }
 
 /**
- * Writes the product's documents, and a partition table that places everything on the founder,
- * since no other node has the images. Further replicas are added when nodes join.
+ * Writes the metadata of a restored cluster: the application's documents, and a partition table
+ * that places all partitions on the founding node, since only it has their data. Further replicas
+ * are added when nodes join.
  */
 export async function writeSeedMetadata(
   seed: StagedSeed,

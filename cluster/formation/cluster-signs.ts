@@ -3,7 +3,10 @@ import type { ClusterConditionCode } from "#base/condition-table";
 import type { Conditions } from "#base/conditions";
 import type { NodeIdentity } from "#transport";
 
-/** Time for which a sign stays valid. Members redial a missing node every second. */
+/**
+ * Time for which evidence of an existing cluster stays valid. That cluster's members redial a
+ * missing node every second.
+ */
 const VALID_MS = 5_000;
 
 /**
@@ -39,8 +42,8 @@ export class ExistingClusterSigns {
   }
 
   /**
-   * Returns a message for operators that describes the current sign and what to do, or undefined if
-   * there is none.
+   * Returns a message for operators with the current evidence that this node already belongs to a
+   * cluster, and what to do. Returns undefined if there is no such evidence.
    */
   find(): string | undefined {
     const missing: ClusterConditionCode = "CERTIFICATE_MISSING";

@@ -6,8 +6,8 @@ const ENTRY_OVERHEAD_BYTES = 64;
 /** The array is compacted only once at least this many slots at its front are empty. */
 const TRIM_SLOTS_MIN = 1024;
 /**
- * The share of a buffer that counts toward one cache. Entries are views of buffers that several
- * groups share.
+ * Cached entries are views of buffers that several Raft groups share. This fraction of such a
+ * buffer's size counts toward one group's cache.
  */
 const BUFFER_SHARE = 1 / 4;
 
@@ -16,7 +16,10 @@ const BUFFER_SHARE = 1 / 4;
  * log.
  */
 export class EntryCache {
-  /** The slots before the head are empty, so that their entries can be collected. */
+  /**
+   * The cached entries, from `#head` on. Earlier slots are cleared, so that their entries can be
+   * garbage collected.
+   */
   #entries: (Entry | undefined)[] = [];
   #head = 0;
   #bytes = 0;

@@ -42,7 +42,10 @@ interface Truncation {
 /** Describes a snapshot of the group's state that can be taken now; see `RaftStorage.snapshot`. */
 export type SnapshotProvider = () => Snapshot | undefined;
 
-/** The most that an entry counts in the Raft core's byte budgets, in addition to its payload. */
+/**
+ * An upper bound on the overhead that the Raft core adds to an entry's payload size when it applies
+ * its byte limits.
+ */
 const ENTRY_BUDGET_BYTES = 24;
 const EMPTY_CONF_STATE: ConfState = {
   voters: [],
@@ -88,7 +91,7 @@ export class GroupLog implements RaftStorage {
    */
   #generation = 0;
   #truncations: Truncation[] = [];
-  /** The index whose membership `initialState` gives to the Raft core. */
+  /** The applied index at startup. `initialState` returns the membership as of this index. */
   #appliedIndex = 0;
 
   constructor(group: number, read: EntriesReader) {
@@ -205,8 +208,8 @@ export class GroupLog implements RaftStorage {
   }
 
   /**
-   * Starts the log from the state machine's applied index. The Raft core gets the membership at
-   * that index, and a commit index that was lost is raised to it.
+   * Aligns the log with the state machine's applied index at startup. The Raft core gets the
+   * membership as of that index, and a lower commit index is raised to it.
    * @throws ClusterError `LOG_CORRUPTED` if the log and the store do not match
    */
   startFrom(appliedIndex: number): void {
@@ -218,7 +221,8 @@ export class GroupLog implements RaftStorage {
           "another log. Restore the data directory, or start this node anew under another name",
       );
     }
-    // The membership that follows from a change is durable before the change counts as applied.
+    // The membership that results from a change is stored before the change counts as applied. If
+    // it is missing, the end of the log was lost.
     const known = this.#configurations.findLast(({ index }) => index <= appliedIndex);
     const isUnknown = (change: number): boolean =>
       change <= appliedIndex && change > (known?.index ?? 0);
@@ -338,7 +342,8 @@ export class GroupLog implements RaftStorage {
   }
 
   /**
-   * Returns the first index that violates L1 after recovery, or `undefined` if the log is complete.
+   * Returns the first index that should be in the log but that recovery did not find, or
+   * `undefined` if the log is complete.
    */
   missingIndex(): number | undefined {
     if (this.#lastIndex === this.#compacted.index) return undefined;

@@ -15,7 +15,10 @@ import {
 /** The location of an entries record within a batch. */
 export interface EntriesLocation<Log extends BatchedLog> {
   readonly log: Log;
-  /** `log.generation` when the entries were added. */
+  /**
+   * The log's truncation count (`generation`) when the entries were added. It reveals whether they
+   * were replaced since.
+   */
   readonly generation: number;
   readonly firstIndex: number;
   readonly lastIndex: number;
@@ -26,7 +29,7 @@ export interface EntriesLocation<Log extends BatchedLog> {
   readonly bytes: number;
 }
 
-/** The log that entries belong to. */
+/** The fields of a Raft group's log that a write batch needs. */
 export interface BatchedLog {
   readonly group: number;
   readonly generation: number;
@@ -39,9 +42,9 @@ export interface LogPosition {
 }
 
 /**
- * The state that a record declares for a replica. `present` means that the log belongs to it.
- * `destroyed` means that the replica and its log are removed now. `gone` means that it was removed
- * earlier, and says nothing about the log, which may belong to a later replica.
+ * A replica's state, as recorded in the log store. `present`: the group's log belongs to this
+ * replica. `destroyed`: this record removes the replica and its log. `gone`: the replica was
+ * removed earlier, and the log may belong to a later replica.
  */
 export type ReplicaFate = "present" | "destroyed" | "gone";
 
@@ -51,7 +54,7 @@ export interface StoredReplica {
   readonly fate: ReplicaFate;
 }
 
-/** The fates, indexed by their number on disk. */
+/** The states that a replica record can hold, indexed by their number on disk. */
 export const REPLICA_FATES: readonly ReplicaFate[] = ["present", "destroyed", "gone"];
 
 const INITIAL_BYTES = 256 * 1024;
@@ -77,7 +80,7 @@ export const ENTRY_TYPES: readonly EntryType[] = [
  * A large payload that is not copied into the buffer, but inserted between its bytes by the write.
  */
 interface Insertion {
-  /** Position in the buffer. */
+  /** The offset in the batch's buffer at which the payload is inserted. */
   readonly at: number;
   readonly data: Uint8Array;
 }

@@ -42,7 +42,7 @@ export interface LogFileInfo {
   readonly bytes: number;
 }
 
-/** A file to fill with zeros. */
+/** A request to create a log file and fill it with zeros. */
 export interface Preallocation {
   readonly name: string;
   readonly bytes: number;

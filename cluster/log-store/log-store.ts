@@ -65,7 +65,8 @@ const PINNED_SEGMENTS_MAX = 3;
  */
 const REWRITE_BYTES_MAX = 4 * 1024 * 1024;
 /**
- * The rewrite limit as a share of the segment size. It applies if it is below `REWRITE_BYTES_MAX`.
+ * Limits the entries that are rewritten to free an old segment, as a fraction of the segment size.
+ * The lower of this limit and `REWRITE_BYTES_MAX` applies.
  */
 const REWRITE_SEGMENT_SHARE = 1 / 8;
 
@@ -97,7 +98,10 @@ export class LogStore {
   #isFull = false;
   #durableSequence: number;
   #isDirtySegments = false;
-  /** Offset of the last batch that recovery found. */
+  /**
+   * Offset of the last batch that recovery found. That batch may not be durable until it is
+   * rewritten.
+   */
   readonly #uncertainOffset: number;
   #closeWaiter: (() => void) | undefined;
 
@@ -160,7 +164,7 @@ export class LogStore {
     return this.#filling.records.length;
   }
 
-  /** True if something waits for the next write. */
+  /** True if appended records wait for the next disk write. */
   get hasWaiting(): boolean {
     return !this.#filling.records.isEmpty;
   }
@@ -429,9 +433,9 @@ export class LogStore {
       }
       case "configuration":
         log.setConfiguration(record.index, record.confState);
-        // Only a committed change becomes the membership, so its index is committed. Otherwise
-        // replicas that have all lost the commit index would use an older membership, some of whose
-        // members have left permanently.
+        // A membership is stored only after its change has committed, so raise the commit index to
+        // it. Otherwise, if all replicas had lost the commit index, they would use an older
+        // membership whose members may be gone.
         log.setCommit(record.index);
         return;
       case "compaction":

@@ -52,7 +52,7 @@ export interface SegmentHeader {
   readonly previousEnd: number;
 }
 
-/** A header as read, with the format of everything in its segment. */
+/** A segment header as read from disk, including the segment's format versions. */
 export interface StoredSegmentHeader extends SegmentHeader, StoredFormat {}
 
 export interface BatchHeader {
@@ -114,7 +114,7 @@ export function decodeSegmentHeader(bytes: Uint8Array): StoredSegmentHeader | un
   const formatVersion = view.getUint32(8, true);
   return {
     formatVersion,
-    // Format 1 left this field zero.
+    // Format 1 stored zero for `minReaderVersion`, so fall back to the format version.
     minReaderVersion: view.getUint32(32, true) || formatVersion,
     salt: view.getUint32(12, true),
     sequence: readUint64(view, 16),

@@ -14,7 +14,10 @@ export interface RecordLocation {
  */
 export interface IndexedRecord extends RecordLocation {
   readonly firstIndex: number;
-  /** Bytes of all records up to this one, from an arbitrary origin. */
+  /**
+   * A running total of record sizes, including this record. Only differences between totals have a
+   * meaning.
+   */
   readonly totalBytes: number;
 }
 
@@ -87,7 +90,7 @@ export class RecordIndex {
     this.#head = 0;
   }
 
-  /** The value of `totalBytes` just before the oldest record. */
+  /** The running total of record sizes (`totalBytes`) before the oldest record. */
   get #origin(): number {
     const { oldest } = this;
     return oldest === undefined ? 0 : oldest.totalBytes - oldest.bytes;

@@ -20,9 +20,9 @@ export interface RecoveredSegment {
   readonly sequence: number;
   /** Size of the file. */
   readonly bytes: number;
-  /** The aligned offset at which its last batch ends, and the next batch goes. */
+  /** The aligned offset at which the segment's last batch ends, and the next batch is written. */
   readonly end: number;
-  /** Format of its records; a segment holds one format. */
+  /** The format version of all records in the segment. */
   readonly formatVersion: number;
 }
 
@@ -141,7 +141,10 @@ function readSegment(disk: LogDisk, sequence: number): SegmentFile {
   }
 }
 
-/** A segment without a header may only be the last one, prepared and never written to. */
+/**
+ * Throws unless a segment without a valid header is the last segment, and was preallocated but
+ * never written to.
+ */
 function assertUnused(file: SegmentFile, scan: Scan | undefined, isLast: boolean): void {
   if (!isLast) throw corruption(file.sequence, 0, "the header is damaged");
   const header = file.bytes.subarray(0, SEGMENT_HEADER_BYTES);

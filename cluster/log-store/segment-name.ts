@@ -3,7 +3,10 @@ const PATTERN = /^(\d{16})\.log$/;
 
 /** Zero-filled file that becomes the next segment. */
 export const SPARE_NAME = "spare.log";
-/** The spare while it is being filled with zeros. It is deleted after a crash. */
+/**
+ * File name of the next segment while it is being filled with zeros. The file is deleted after a
+ * crash.
+ */
 export const PREPARING_NAME = "preparing.tmp";
 
 /**

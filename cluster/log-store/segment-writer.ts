@@ -27,14 +27,20 @@ interface SealedBatch {
 /** Called when a batch is durable, with its location. */
 export type WrittenCallback = (segment: number, offset: number) => void;
 
-/** Bytes of zeros after the first batch of a segment that is not made from the spare. */
+/**
+ * Bytes of zeros that follow the first batch of a segment which is created on demand, because no
+ * preallocated file is used.
+ */
 const FRESH_SPACE_BYTES = 1024 * 1024;
 /**
  * Each segment is this many times larger than the previous one, up to the full size, so that a new
  * node uses little disk space.
  */
 const GROWTH = 4;
-/** A larger batch gets a separate segment, and leaves the spare for the batches that follow. */
+/**
+ * A batch larger than this gets a separate segment, which leaves the preallocated segment for later
+ * batches.
+ */
 const SPARE_BATCH_BYTES_MAX = 4 * 1024 * 1024;
 const RETRY_MS = 1000;
 const REMOVAL_RETRY_MS = 10_000;
@@ -75,8 +81,8 @@ export class SegmentWriter {
     if (last === undefined) return;
     this.#file = options.disk.open(segmentName(last.sequence));
     this.#position = last.end;
-    // Treat a segment of an older format as full: its header promises older builds that they can
-    // read all of it.
+    // Never append to a segment of an older format: older builds rely on its header to mean that
+    // they can read all of it.
     this.#currentBytes = last.formatVersion === FORMAT_VERSION ? last.bytes : last.end;
   }
 
@@ -318,8 +324,8 @@ export class SegmentWriter {
   }
 
   /**
-   * Writes only if the disk also has free space for its other users. The segment's own space is
-   * already allocated.
+   * Runs `write` only if enough disk space remains for the other users of the disk, such as the
+   * store. The write itself needs none, since its segment is preallocated.
    */
   #withSpace(done: DiskCallback, write: () => void): void {
     const { disk } = this.#options;

@@ -55,8 +55,8 @@ export class ClusterMembership implements Membership {
   }
 
   /**
-   * Registers nodes as peers of the transport. Nodes on this machine go first, since one of them
-   * may represent the machine.
+   * Registers nodes as peers of the transport. Nodes on this machine go first, since the transport
+   * monitors each machine through one of its nodes.
    */
   meet(nodes: readonly Pick<NodeRecord, "nodeId" | "address" | "machine">[]): void {
     const { identity, description, peers } = this.#options;

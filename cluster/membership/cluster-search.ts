@@ -34,12 +34,13 @@ export interface ClusterSearchOptions extends FirstContactOptions {
    */
   readonly downMs: number;
   /**
-   * Time to wait for a seed that has no cluster but does not introduce itself. A version that
-   * supports introductions does so within this time.
+   * Time to wait for a seed node that has no cluster but does not answer `cluster.introduce`. A
+   * version that supports this RPC answers within this time.
    */
   readonly strangerMs: number;
   /**
-   * Detects that this node already has a cluster that it cannot reach. The node then creates none.
+   * Collects evidence that this node belongs to an existing cluster that it cannot reach. The node
+   * then does not create a cluster.
    */
   readonly signs?: { noteTlsOnly(address: string): void; find(): string | undefined } | undefined;
   /** Returns true if the node is stopping, which ends the search. */
@@ -50,8 +51,8 @@ const BACKOFF = { firstMs: 100, maxMs: 500 };
 /** Interval at which the search logs what it is waiting for. */
 const LOG_INTERVAL_MS = 5_000;
 /**
- * Time for which consent to create the cluster is valid. A node that was stalled for longer must
- * request it again.
+ * Time for which the other nodes' consent to this node creating the cluster stays valid. A node
+ * that stalled for longer must request it again.
  */
 const CONSENT_MS = 5_000;
 const ADVICE: Readonly<Record<ProvisioningMode, string>> = {
@@ -89,8 +90,8 @@ export class ClusterSearch {
   /** True if every seed address has turned out to be this node itself. */
   isAlone = false;
   /**
-   * Seeds that are definitely not running. It is filled only with `autoProvision`, which alone
-   * needs it.
+   * Addresses of the seed nodes that are definitely not running. Tracked only if `autoProvision` is
+   * set.
    */
   #down: ReadonlySet<string> = new Set();
   /** Directory ids of the nodes that a seed address reached in the last round. */
@@ -204,7 +205,7 @@ export class ClusterSearch {
       contact.kind === "busy" ? [`${contact.address}: ${contact.reason}`] : [],
     );
     if (provisioning === "never") {
-      // No single node is the obstacle, so report the responses of all of them.
+      // This node never creates a cluster itself, so report what every contacted node responded.
       return contacts.map((contact) => `${contact.address}: ${reasonOf(contact)}`);
     }
     obstacles.push(...this.#missing(contacts, provisioning));
@@ -230,10 +231,10 @@ export class ClusterSearch {
   }
 
   /**
-   * Whether a seed that does not introduce itself counts as belonging to no cluster. A silent seed
-   * may belong to one, so only a node that was told to create a cluster proceeds without it. An
-   * operator's request always suffices. `autoProvision` suffices only while the seed is down, not
-   * merely unreachable.
+   * Whether this node may assume that a seed node which does not answer `cluster.introduce` has no
+   * cluster. An unresponsive seed node might have one, so only a node that was told to create a
+   * cluster assumes otherwise: always on an operator's request, and with `autoProvision` only if
+   * the seed node is down, not merely unreachable.
    */
   #isWithoutCluster({ address, kind }: ContactResult, provisioning: ProvisioningMode): boolean {
     const { clock, choice, downMs, strangerMs } = this.#options;

@@ -24,7 +24,10 @@ export interface DirectoryIdentity {
   readonly generation: number;
   /** True on the node that provisioned the cluster, which also creates the metadata group. */
   readonly isFounder: boolean;
-  /** True once the groups exist. From then on, an empty log means data loss, not a first start. */
+  /**
+   * True once this node's Raft groups have been created. From then on, an empty log means data
+   * loss, not a first start.
+   */
   readonly isProvisioned: boolean;
   /**
    * True if the node got an id other than `forceNodeId`, because that id belonged to a lost
@@ -81,7 +84,7 @@ const MARKER_NAME = ".cluster-marker";
  * - From 5 on: see `src/core/records/formats.ts`.
  */
 export const FORMAT_VERSION = 6;
-/** The first format in which large proposals are written in parts. */
+/** The first storage format in which a large proposal is split into several log entries. */
 export const PARTS_FORMAT = 3;
 /** The format that a node may write before the cluster has enabled a newer one. */
 export const FIRST_FORMAT = 2;
@@ -143,7 +146,10 @@ export class DataDirectory {
     this.#write();
   }
 
-  /** Names of the nodes whose sibling directories hold data of a cluster with the same name. */
+  /**
+   * Names of the nodes whose data directories are next to this node's, and belong to a cluster with
+   * the same name.
+   */
   get nodesBeside(): readonly string[] {
     const { clusterName } = this.#identity;
     return (this.#files.readBeside?.(MARKER_NAME) ?? []).flatMap((text) => {
@@ -175,7 +181,7 @@ export class DataDirectory {
     this.#write();
   }
 
-  /** Records that the groups exist. */
+  /** Durably records that this node's Raft groups have been created. */
   setProvisioned(): void {
     if (this.#identity.isProvisioned) return;
     this.#identity = { ...this.#identity, isProvisioned: true };

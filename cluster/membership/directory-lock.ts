@@ -95,11 +95,12 @@ function removeStale(path: string, staleText: string): void {
   }
   const moved = readText(aside);
   if (moved !== undefined && moved !== staleText) {
-    // The file was the fresh lock of a faster process, so put it back.
+    // Another process replaced the stale lock first, and this process has moved that new lock. Put
+    // it back.
     try {
       linkSync(aside, path);
     } catch {
-      // A third process has already created a lock.
+      // The lock cannot be put back, because a third process has created another one meanwhile.
     }
   }
   unlinkSync(aside);

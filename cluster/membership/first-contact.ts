@@ -15,10 +15,13 @@ export const INTRODUCE_SERVICE = "cluster.introduce";
 /** The reply to a node that has been admitted as a member. */
 export interface JoinReply {
   readonly nodeId: number;
-  /** Decimal, since JSON has no 64-bit numbers. */
+  /** The cluster's random 64-bit identity as a decimal string, since JSON has no 64-bit numbers. */
   readonly clusterFingerprint: string;
   readonly isForcedIdBurnt: boolean;
-  /** The origin of the cluster's seed, if the cluster did not start empty. */
+  /**
+   * Identifies the backup or snapshots from which the cluster was restored. Missing if it started
+   * empty.
+   */
   readonly seedOrigin?: string;
   readonly nodes: readonly Pick<NodeRecord, "nodeId" | "address" | "machine">[];
 }
@@ -40,7 +43,8 @@ export type ContactResult = { readonly address: string } & (
       readonly reply: IntroductionReply;
     }
   /**
-   * The contacted node belongs to no cluster, and runs a version that does not introduce itself.
+   * The contacted node belongs to no cluster, and runs an older version without the RPC
+   * `cluster.introduce`.
    */
   | { readonly kind: "stranger"; readonly reason: string }
   /** The contacted node belongs to a cluster that does not admit this node right now. */
@@ -90,8 +94,8 @@ export async function contactAll(
     const answer = introduced[i] ?? "unknown";
     const contact = typeof answer === "object" ? answer : await askToJoin(options, address);
     const isMember = answer === "member" || answer === "starting";
-    // A member of a cluster that is still being created reports that there is none, but it will
-    // admit this node later.
+    // While its cluster is being created, a member refuses join requests as if it had no cluster.
+    // Count it as busy, since it will admit this node later.
     const isBusy = isMember && (contact.kind === "stranger" || contact.kind === "busy");
     const isPreparing = answer === "starting";
     contacts.push(isBusy ? { ...contact, kind: "busy", isPreparing } : contact);
@@ -101,8 +105,8 @@ export async function contactAll(
 }
 
 /**
- * Introduces this node to an address. A string result means that a join request should follow: the
- * node there is a member, or its version does not support introductions.
+ * Calls `cluster.introduce` at an address. A string result means that a join request should follow:
+ * the node there is a member, or its version lacks this RPC.
  */
 async function introduce(
   { calls }: FirstContactOptions,
@@ -125,8 +129,8 @@ async function introduce(
 }
 
 /**
- * Returns the seed origins of the clusters that the nodes at these addresses belong to, for
- * clusters that were restored.
+ * Queries the nodes at these addresses. For each node whose cluster was restored, returns the id of
+ * the backup or snapshots that it was restored from.
  */
 export async function findSeedOrigins(
   calls: AddressCalls,

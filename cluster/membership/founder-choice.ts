@@ -3,8 +3,9 @@ import { ClusterError } from "#base/cluster-error";
 import { normalizeAddress } from "./neighbour-watch.ts";
 
 /**
- * The modes in which a node without a cluster creates one, in order of precedence: on an operator's
- * request, immediately, when all nodes that it knows agree on it, and never.
+ * The provisioning modes, which say when a node without a cluster creates one: at an operator's
+ * request, immediately, once all known nodes agree, or never. A node with an earlier mode takes
+ * precedence.
  */
 const PROVISIONING_ORDER = ["on-request", "at-once", "when-chosen", "never"] as const;
 
@@ -19,7 +20,9 @@ export interface FounderCandidate {
   readonly provisioning: ProvisioningMode;
 }
 
-/** A candidate, and the time since a node last had word of it, directly or through other nodes. */
+/**
+ * A node without a cluster, and the time since it was last seen, directly or through other nodes.
+ */
 export interface CandidateSighting {
   readonly candidate: FounderCandidate;
   readonly agoMs: number;
@@ -30,7 +33,10 @@ export interface CandidateSighting {
  * cluster.
  */
 export interface Introduction {
-  /** The sender. Members leave it out, since they only probe other nodes. */
+  /**
+   * The sending node, if it has no cluster. Cluster members leave it out, since they only probe
+   * other nodes.
+   */
   readonly candidate?: FounderCandidate;
   /** True if the sender requests consent to create the cluster. */
   readonly isFounding: boolean;
@@ -40,7 +46,9 @@ export interface Introduction {
 export interface IntroductionReply {
   /** Set by members: whether the responder has a live connection with the caller. */
   readonly hearsCaller?: boolean;
-  /** The origin of the seed of the responder's cluster, if that did not start empty. */
+  /**
+   * Identifies the backup or snapshots from which the responder's cluster was restored, if it was.
+   */
   readonly seedOrigin?: string;
   /**
    * True while the responder restores a cluster or opens its logs. Other nodes wait as long as that
@@ -50,11 +58,11 @@ export interface IntroductionReply {
   readonly candidate?: FounderCandidate;
   /** Other candidates that the responder knows of. */
   readonly others?: readonly CandidateSighting[];
-  /** True once the responder has had contact with every seed that it is configured with. */
+  /** True once the responder has reached every seed node in its configuration. */
   readonly isComplete?: boolean;
   /**
-   * The candidate that has the responder's consent. No other node gets that consent until it is
-   * withdrawn.
+   * The node that the responder has agreed may create the cluster. The responder agrees to no other
+   * node until that node withdraws.
    */
   readonly founder?: FounderCandidate;
 }
@@ -70,8 +78,8 @@ export interface FounderChoiceOptions {
 }
 
 /**
- * Time that a node which was told to create a cluster waits for a silent node that holds the
- * consent.
+ * Time that a node which was told to create the cluster waits for an unresponsive node that was
+ * chosen to create it earlier.
  */
 const FOUNDER_TIMEOUT_MS = 5_000;
 /**
@@ -94,7 +102,7 @@ export class FounderChoice {
   readonly #options: FounderChoiceOptions;
   readonly #heard = new Map<string, { candidate: FounderCandidate; atMs: number }>();
   #founder: FounderCandidate | undefined;
-  /** True once this node has had contact with every seed that it is configured with. */
+  /** True once this node has reached every seed node in its configuration. */
   isComplete = false;
 
   constructor(options: FounderChoiceOptions) {
@@ -105,12 +113,15 @@ export class FounderChoice {
     return this.#options.self();
   }
 
-  /** The candidate that has this node's consent. */
+  /** The node that this node has agreed may create the cluster, if any. */
   get founder(): FounderCandidate | undefined {
     return this.#founder;
   }
 
-  /** Handles the introduction of another node, and returns the reply. */
+  /**
+   * Handles another node's `cluster.introduce` request, which may ask for consent to create the
+   * cluster. Returns the reply.
+   */
   answer({ candidate, isFounding }: Introduction): IntroductionReply {
     if (candidate !== undefined && candidate.directoryId !== this.self.directoryId) {
       this.#note(candidate, 0);
@@ -125,7 +136,7 @@ export class FounderChoice {
     };
   }
 
-  /** Records the candidates in another node's reply. */
+  /** Records the nodes without a cluster that another node's reply lists. */
   learn({ candidate, others = [] }: IntroductionReply): void {
     if (candidate !== undefined) this.#note(candidate, 0);
     for (const { candidate: other, agoMs } of others) this.#note(other, agoMs);
@@ -136,10 +147,7 @@ export class FounderChoice {
     return this.#sightings().map(({ candidate }) => candidate);
   }
 
-  /**
-   * Whether a candidate at this address was seen recently, which means that it belongs to no
-   * cluster.
-   */
+  /** Whether the node at this address was recently seen to belong to no cluster. */
   isHeardOf(address: string): boolean {
     return [...this.#heard.values()].some(
       ({ candidate }) =>
@@ -148,7 +156,10 @@ export class FounderChoice {
     );
   }
 
-  /** Returns the first candidate that takes precedence over this node, if any. */
+  /**
+   * Returns the node that has the highest precedence for creating the cluster, if it outranks this
+   * node.
+   */
   rival(): FounderCandidate | undefined {
     const { self } = this;
     return this.candidates()
@@ -157,8 +168,8 @@ export class FounderChoice {
   }
 
   /**
-   * Gives this node's consent to itself, before it requests that of other nodes. Returns false
-   * while another node holds it.
+   * Votes for this node as the cluster's creator, before it requests the other nodes' consent.
+   * Returns false if it has already agreed to another node.
    */
   claim(): boolean {
     this.#consent(this.self);
@@ -166,8 +177,8 @@ export class FounderChoice {
   }
 
   /**
-   * Withdraws this node's claim without creating a cluster. Other nodes learn of that from its next
-   * introduction.
+   * Withdraws this node's request to create the cluster. Other nodes learn of that from its next
+   * `cluster.introduce` call.
    */
   withdraw(): void {
     if (this.#founder?.directoryId === this.self.directoryId) this.#founder = undefined;
@@ -184,8 +195,8 @@ export class FounderChoice {
   }
 
   /**
-   * Whether the consent may pass to `candidate`. A node that was told to create the cluster takes
-   * over from a silent founder.
+   * Whether `candidate` may replace the node that was chosen to create the cluster. It may if it
+   * was told to create the cluster, and the chosen node has been unresponsive for too long.
    */
   #isOverruled(founder: FounderCandidate, candidate: FounderCandidate): boolean {
     if (founder.directoryId === candidate.directoryId) return true;

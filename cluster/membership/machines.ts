@@ -16,12 +16,14 @@ export function onePerMachine<T extends MachineMember>(nodes: readonly T[]): rea
   return [...new Map(nodes.map((node) => [machineOf(node), node])).values()];
 }
 
-/** The word that messages use for the hosts of replicas. */
+/**
+ * The plural noun that messages for operators use for the hosts of replicas: "nodes" or "machines".
+ */
 export type HostWord = "nodes" | "machines";
 
 /**
- * Returns the unit in which messages count replicas' hosts: machines if any machine has several
- * nodes, otherwise nodes.
+ * Returns the noun that messages for operators use for the hosts of replicas: "machines" if any
+ * machine runs several nodes, otherwise "nodes".
  */
 export function hostWord(nodes: readonly MachineMember[]): HostWord {
   return onePerMachine(nodes).length === nodes.length ? "nodes" : "machines";

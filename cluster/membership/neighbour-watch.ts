@@ -20,8 +20,8 @@ export interface NeighbourWatchOptions {
 
 const PROBE_INTERVAL_MS = 5_000;
 /**
- * Unknown seeds are probed in each of the first this many rounds, and then once in this many
- * rounds.
+ * Seed addresses that belong to no known member are probed in every round at first. After this many
+ * rounds, they are probed only once per this many rounds.
  */
 const QUIET_ROUNDS = 12;
 const CALL_TIMEOUT_MS = 1_500;

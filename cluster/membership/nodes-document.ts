@@ -3,7 +3,10 @@ import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
 import { field, optional, preservingMessage, repeated, string, uint, word } from "#base/wire-codec";
 
-/** Whether a node does work; set by operators. */
+/**
+ * A node's operator-set state. Only an `active` node gets partition replicas, and a `disabled` node
+ * does not vote in the metadata group either.
+ */
 export type WorkerState = "active" | "draining" | "disabled";
 
 /** Whether a node may hold replicas. `gone` means that its replicas must be replaced now. */

@@ -108,8 +108,8 @@ export function newRecord(nodeId: number, registration: NodeRegistration): NodeR
 }
 
 /**
- * Updates a member's record after a restart. A location that is no longer configured is kept, but a
- * machine is not.
+ * Updates a member's record after a restart. The old `location` is kept if none is configured any
+ * more; `machine` is always replaced.
  */
 function refreshed(record: NodeRecord, registration: NodeRegistration): NodeRecord {
   const { address, roles, location, machine } = registration;

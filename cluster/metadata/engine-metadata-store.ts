@@ -4,7 +4,10 @@ import { type KeyValueEngine, WriteBatch } from "#engine";
 import type { MetadataDocument } from "./metadata.ts";
 import type { MetadataChange, MetadataStore, StoredMetadata } from "./metadata-store.ts";
 
-/** Rows of the cluster start with this byte; the product's never do. */
+/**
+ * The first key byte of the rows that the cluster layer stores. The application's keys never start
+ * with it.
+ */
 const RESERVED = 0xff;
 const APPLIED_INDEX_KEY = Uint8Array.of(RESERVED, 0x00, 0x00);
 const DOCUMENT_PREFIX = Uint8Array.of(RESERVED, 0x00, 0x01);

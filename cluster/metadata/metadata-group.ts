@@ -30,13 +30,13 @@ export interface MetadataGroupOptions {
 type ChangedDocuments = Map<string, MetadataDocument | undefined>;
 type DocumentListener = (document: MetadataDocument | undefined) => void;
 
-/** A change that a caller requests. */
+/** A request to put or delete a metadata document. */
 export type MetadataRequest = Pick<
   MetadataCommand,
   "kind" | "name" | "expectedVersion" | "contents"
 >;
 
-/** The result of a change, with the applied index from which it is visible. */
+/** The result of a metadata write, with the applied index from which it is visible. */
 export interface AppliedResult extends MetadataWriteResult {
   readonly appliedIndex: number;
 }
@@ -184,7 +184,7 @@ export class MetadataGroup implements StateMachine {
         yield image;
       },
       async close() {
-        // The image is only in memory, so there is nothing to close.
+        // The snapshot is only in memory, so there is nothing to close.
       },
     };
   }

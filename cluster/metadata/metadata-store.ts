@@ -11,7 +11,10 @@ export interface MetadataChange {
   readonly appliedIndex: number;
   /** New state of the documents that changed, by name; `undefined` removes one. */
   readonly documents: ReadonlyMap<string, MetadataDocument | undefined>;
-  /** True if all other documents are removed. */
+  /**
+   * True if `documents` replaces the whole store, so that documents which it does not list are
+   * removed.
+   */
   readonly isReplacement: boolean;
 }
 

@@ -23,7 +23,10 @@ export interface MetadataMembers {
   readonly learners: readonly number[];
 }
 
-/** More voters would slow down writes, and two simultaneous losses are rare enough. */
+/**
+ * The most voters in the metadata group. Five tolerate two failures, and more would slow down
+ * writes.
+ */
 const METADATA_VOTERS_MAX = 5;
 
 /**

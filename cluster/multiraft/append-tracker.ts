@@ -6,7 +6,7 @@ import type { ReplicaHost } from "./replica-host.ts";
 export interface PendingAppend {
   readonly sequence: number;
   readonly responses: readonly Message[];
-  /** The snapshot for which this append emptied the log, if any. */
+  /** The Raft snapshot whose installation reset the log in this append, if any. */
   readonly snapshot: Snapshot | undefined;
 }
 

@@ -6,13 +6,13 @@ import type { StateMachine } from "./state-machine.ts";
 /** The services that `Applier` needs from its replica. */
 export interface ApplierHost {
   /**
-   * Returns the whole payload of a proposal that this replica split into parts, by the index of its
-   * last part.
+   * Returns the whole payload of a large proposal that this replica split into several entries,
+   * given the index of its last entry.
    */
   findWhole(index: number): Uint8Array | undefined;
   /** Puts a membership change into effect; resolves when the new membership is durable. */
   applyChange(entry: Entry): Promise<void>;
-  /** Called when all entries of the message are applied, or covered by a snapshot. */
+  /** Called when all entries of a `storage-apply` message are applied, or covered by a snapshot. */
   finishApply(message: Message): void;
   /** Called at the end of each `run`, when applying has finished or has begun to wait. */
   onPause(): void;
@@ -41,7 +41,10 @@ export interface RestoreWork {
 interface Slice {
   readonly entries: readonly Entry[];
   readonly bytes: number;
-  /** The message that this slice completes. Set only for a message's last slice. */
+  /**
+   * The Raft `storage-apply` message whose last entries this slice holds. Undefined for the
+   * message's earlier slices.
+   */
   readonly ends: Message | undefined;
   readonly committedMs: number;
 }
@@ -51,9 +54,12 @@ interface Slice {
  * a whole backlog without yielding would keep the node from responding to pings.
  */
 const SLICE_BYTES = 128 * 1024;
-/** A follower that gets at least this many apply messages in one tick starts to batch them. */
+/**
+ * A follower that gets at least this many batches of committed entries in one tick starts to apply
+ * them together, once per tick.
+ */
 const BUSY_PORTIONS = 3;
-/** The most slices that may wait for the next tick. */
+/** The most batches of committed entries that may wait to be applied at the next tick. */
 const GATHERED_PORTIONS_MAX = 64;
 
 /**
@@ -73,7 +79,10 @@ export class Applier {
   #restore: RestoreWork | undefined;
   #running: Promise<void> | undefined;
   #isStopped = false;
-  /** Apply messages since the last tick. `#isBusy` is true if the previous tick had many. */
+  /**
+   * The number of batches of committed entries received since the last tick. `#isBusy` is true if
+   * the previous tick had at least `BUSY_PORTIONS`.
+   */
   #portions = 0;
   #isBusy = false;
   #hasChange = false;
@@ -245,8 +254,9 @@ export class Applier {
   }
 
   /**
-   * Passes proposals to the state machine. The reported index stays before the first part of an
-   * incomplete proposal, so that a restart replays all parts.
+   * Passes entries to the state machine. If a large proposal spans several entries and is still
+   * incomplete, the reported index stays before its first entry, so that a restart replays all of
+   * it.
    */
   #hand(proposals: readonly Entry[], last: number): void | Promise<void> {
     const firstPart = this.#parts.firstIndex;
@@ -271,8 +281,8 @@ export class Applier {
 }
 
 /**
- * Classifies entries: `proposals` if all are plain proposals, `gaps` if some are empty or parts,
- * and `changes` if any changes the membership.
+ * Classifies a batch of entries: `changes` if any changes the membership, else `gaps` if any is
+ * empty or a piece of a split proposal, else `proposals`.
  */
 function kindOf(entries: readonly Entry[]): "proposals" | "gaps" | "changes" {
   let kind: "proposals" | "gaps" = "proposals";

@@ -22,9 +22,9 @@ export interface CompactedGroup {
 export class Compaction {
   readonly #host: ReplicaHost;
   readonly #group: CompactedGroup;
-  /** The state machine holds everything up to here durably. */
+  /** The log index up to which the state machine has flushed its state to disk. */
   #flushedIndex = 0;
-  /** Bytes up to `#flushedIndex` that are kept for other members. */
+  /** Log bytes that this replica has flushed and no longer needs, but keeps for lagging members. */
   #heldBytes = 0;
   /**
    * Compaction up to this index was explicitly requested, so it does not wait for nodes that are
@@ -39,8 +39,8 @@ export class Compaction {
   }
 
   /**
-   * True while entries are kept that can be dropped once a member has caught up or its node is
-   * given up.
+   * True while entries are kept for a lagging member. They can be dropped once it catches up, or
+   * its node has been down too long.
    */
   get isHolding(): boolean {
     return this.#isHolding;
@@ -49,7 +49,8 @@ export class Compaction {
   /** Payload bytes that could be compacted if the state machine flushed. */
   get pendingBytes(): number {
     const { log } = this.#group;
-    // A flush does not help a group that pins old segments for other members.
+    // Count pinned segments only if no entries are kept for lagging members, since a flush would
+    // not free those.
     if (this.#heldBytes === 0) return this.#host.store.bytesToCompact(log);
     return Math.max(0, log.appendedBytes - this.#heldBytes);
   }

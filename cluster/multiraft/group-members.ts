@@ -18,7 +18,8 @@ export class GroupMembers {
   #peers: readonly number[] = [];
   #isMember = false;
   /**
-   * The nodes of replicas that the host does not know yet, by replica id, as learned from messages.
+   * Node ids by replica id, learned from incoming messages, for replicas that this node cannot look
+   * up yet.
    */
   #learnedNodes: Map<number, number> | undefined;
 
@@ -65,7 +66,7 @@ export class GroupMembers {
     return this.#host.nodeOf(this.#group, replicaId) ?? this.#learnedNodes?.get(replicaId);
   }
 
-  /** Returns the member on a node, other than this replica. */
+  /** Returns the id of the group's other replica that is on the given node, if any. */
   on(nodeId: number): number | undefined {
     return this.#peers.find((id) => this.nodeOf(id) === nodeId);
   }

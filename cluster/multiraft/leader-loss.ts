@@ -14,7 +14,10 @@ const SPREAD_MS = 20;
 /** Milliseconds before a campaign is retried, in addition to the previous delay. */
 const RETRY_MS = 180;
 const ATTEMPTS_MAX = 3;
-/** While a node is alive, only one in this many ticks counts toward timeouts of its replicas. */
+/**
+ * Slows down Raft timeouts for replicas whose node is known to be alive: only one in this many
+ * ticks counts.
+ */
 const LENIENT_PART = 4;
 
 /**
@@ -58,14 +61,15 @@ export class LeaderLossCampaigner {
   }
 
   /**
-   * Ticks the Raft core, but ignores most of the silence of replicas whose node is alive. Their
+   * Ticks the Raft core, but makes it slower to time out replicas whose node is alive. Their
    * messages may be delayed by large entries, or because a node is short of CPU time.
    */
   tick(node: RawNode): void {
     const { electionTicks } = this.#host.limits;
     this.#ticks++;
     if (node.role === "leader") {
-      // Each strict phase lasts long enough for the core to detect replicas that have stopped.
+      // Most of the time, report peers on live nodes as active. In the remaining periods, which
+      // last two election timeouts, the quorum check detects stopped replicas.
       const isStrict = Math.floor(this.#ticks / (2 * electionTicks)) % LENIENT_PART === 0;
       if (!isStrict) this.#vouchForPeers(node);
     } else if (this.#members.isAlive(node.leaderId) && this.#ticks % LENIENT_PART !== 0) return;

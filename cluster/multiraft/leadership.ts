@@ -26,22 +26,22 @@ export class LeadershipAnnouncer {
   }
 
   /**
-   * Checks the core after it has changed. Returns false only if this replica still leads in the
-   * same term.
+   * Records the Raft core's current role and term. Returns false only if this replica still leads
+   * in the same term.
    */
   note(node: RawNode): boolean {
     const isLeading = node.role === "leader";
     if (isLeading && node.term === this.#term) return false;
     this.#isLeader = false;
-    // A new leader's last entry is its empty entry, since proposals are still refused.
+    // A new leader's last entry is the no-op entry of its term, since it accepts no proposals yet.
     this.#term = isLeading ? node.term : 0;
     this.#since = isLeading ? node.lastIndex : Number.POSITIVE_INFINITY;
     return true;
   }
 
   /**
-   * Notifies the state machine of changes since `note`. Call it only while the state machine is not
-   * applying.
+   * Notifies the state machine if the leadership has changed since the last notification. Call it
+   * only while the state machine is not applying.
    */
   announce(appliedIndex: number, coreTerm: number, leaderNode: number | undefined): void {
     const isLeader = appliedIndex >= this.#since;

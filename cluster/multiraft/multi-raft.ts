@@ -27,7 +27,10 @@ import { SnapshotStaging } from "./snapshot-staging.ts";
 export interface ReplicaDirectory {
   nodeOf(group: number, replicaId: number): number | undefined;
   replicaOn(group: number, nodeId: number): number | undefined;
-  /** Whether a replica was given up. The node then drops all messages from it. */
+  /**
+   * Whether a replica was removed from its group for good. The node then drops all messages from
+   * it.
+   */
   isGone?(group: number, replicaId: number): boolean;
 }
 
@@ -56,7 +59,10 @@ export interface MultiRaftOptions {
   readonly replicas: ReplicaDirectory;
   readonly limits?: Partial<ReplicaLimits>;
   readonly metrics: RaftMetrics;
-  /** Returns false while some node may be unable to read large proposals in parts; default true. */
+  /**
+   * Whether large proposals may be split into several log entries. False while some node may be
+   * unable to read those; default true.
+   */
   writesParts?(): boolean;
   /** Milliseconds per tick; default 100. */
   readonly tickMs?: number;
@@ -131,7 +137,10 @@ export class MultiRaft implements ReplicaHost {
   #awaited: AwaitedAppend[] = [];
   #beginnings: AwaitedBeginning[] = [];
   #isTurnDeferred = false;
-  /** True if the previous write was left to small proposals, so a huge proposal goes next. */
+  /**
+   * True if the previous log write was reserved for small proposals, so the next write takes a
+   * waiting oversized proposal.
+   */
   #isHugeDue = false;
   #isCollecting = false;
   #isDiskFull = false;
@@ -252,7 +261,7 @@ export class MultiRaft implements ReplicaHost {
   }
 
   /**
-   * Starts a new group's log after an image that its state machine already holds. Resolves when
+   * Starts a new group's log after a snapshot that its state machine already holds. Resolves when
    * that is durable.
    */
   beginBehind(replica: Replica, { index, term }: LogPosition): Promise<void> {
@@ -333,7 +342,7 @@ export class MultiRaft implements ReplicaHost {
     await Promise.all(this.replicas().map((replica) => replica.stop()));
   }
 
-  /** Resolves when no image of a state machine is open; call after the connections were closed. */
+  /** Resolves when all outgoing snapshots are closed. Call it after closing the connections. */
   whenImagesClosed(): Promise<void> {
     return this.#snapshotSender.ended();
   }
@@ -393,8 +402,9 @@ export class MultiRaft implements ReplicaHost {
   }
 
   /**
-   * Collects the first huge proposal when a write is about to start. Small records that are already
-   * waiting go first, in a separate write, and the huge proposal goes into the write after it.
+   * Adds the first waiting oversized proposal to the log write that is about to start. If small
+   * records are already waiting, they are written first, and the proposal goes into the following
+   * write.
    */
   #collectHuge(waiting: Replica[]): void {
     if (waiting.length === 0 || this.store.isWriting) return;

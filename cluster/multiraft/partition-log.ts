@@ -20,7 +20,10 @@ export interface PartitionLog {
   /** Current Raft term; usable as leader epoch. */
   readonly term: number;
   readonly leaderNode: number | undefined;
-  /** Index of the last entry handed to the state machine, or skipped for it. */
+  /**
+   * Index of the last entry that was passed to the state machine, or skipped because it holds no
+   * proposal.
+   */
   readonly appliedIndex: number;
   /**
    * Proposes an entry. The call is synchronous and is not acknowledged: the caller learns of
@@ -30,12 +33,13 @@ export interface PartitionLog {
    * ownership of `data`, so the caller must not change it. An accepted proposal may still be lost
    * if leadership is lost, which `onLeadership` reports. `overloaded` means that the bytes waiting
    * for the disk or the state machine are at their limit, and `storage-full` that the disk is full.
-   * After either, `StateMachine.onRoom` signals when to retry.
+   * After either, `StateMachine.onCapacity` signals when to retry.
    */
   propose(data: Uint8Array): ProposeResult;
   /**
-   * Returns false if a proposal of this size would be refused now, which saves encoding it. That
-   * counts as a refusal. Small proposals have a separate limit, which large ones do not affect.
+   * Whether a proposal of this size would be accepted now, so that the caller can skip encoding it.
+   * If not, `StateMachine.onCapacity` signals when to retry. Small and large proposals have
+   * separate limits.
    */
   hasCapacity(bytes: number): boolean;
   /**

@@ -46,9 +46,15 @@ export class ProposalQueue implements CapacityWaiter {
   #largeBytes = 0;
   /** Size of the smallest proposal that was refused since `onCapacity` was called. */
   #refusedBytes: number | undefined;
-  /** Bytes of the first queued proposal that are already in the log, as parts. */
+  /**
+   * Bytes of the first queued proposal that are already in the log, while it is being split into
+   * several entries.
+   */
   #writtenBytes = 0;
-  /** Proposals that were written in parts, by the index of the last one, until they are applied. */
+  /**
+   * Whole payloads of the proposals that were split into several entries, by the index of the last
+   * entry. They are kept until applied.
+   */
   readonly #wholes = new Map<number, Uint8Array>();
   /** Time at which the first of `#proposals` was made. */
   #startMs = 0;
@@ -81,7 +87,10 @@ export class ProposalQueue implements CapacityWaiter {
     return false;
   }
 
-  /** True if the refused proposal would be accepted now, or refused for another reason. */
+  /**
+   * True if the last refused proposal is worth retrying: it would now be accepted, or refused for a
+   * reason other than capacity.
+   */
   get isCapacityFree(): boolean {
     const bytes = this.#refusedBytes;
     return bytes === undefined || !this.#host.isAccepting || this.#fits(bytes);
@@ -139,7 +148,7 @@ export class ProposalQueue implements CapacityWaiter {
     return { data: next.subarray(this.#writtenBytes, end), isLast: end >= next.length };
   }
 
-  /** Records that the core has accepted a part at `index`. */
+  /** Records that the Raft core has appended one piece of a split proposal at `index`. */
   #acceptPart({ data, isLast }: ProposedPart, index: number): void {
     this.#writtenBytes += data.length;
     if (!isLast) return;
@@ -260,7 +269,7 @@ export class ProposalQueue implements CapacityWaiter {
   }
 }
 
-/** Returns how many of the first proposals fit into one round; at least one. */
+/** Returns how many of the first proposals fit into `PROPOSED_BYTES_MAX`; at least one. */
 function fitting(proposals: readonly Uint8Array[]): number {
   let bytes = 0;
   let count = 0;

@@ -7,7 +7,7 @@ export interface QuiescenceHost {
   /** Returns the ids of the other members, or `undefined` if the node of any of them is down. */
   livePeers(): readonly number[] | undefined;
   send(message: Message): void;
-  /** Called when the group stops resting, and needs ticks again. */
+  /** Called when the group leaves quiescence, and needs ticks again. */
   onWake(): void;
 }
 
@@ -33,7 +33,7 @@ export class Quiescence {
   readonly #host: QuiescenceHost;
   #state: RestState = "awake";
   #idleTicks = 0;
-  /** Followers that have confirmed that they rest. */
+  /** Followers that have confirmed that they are quiescent. */
   readonly #rested = new Set<number>();
 
   constructor(host: QuiescenceHost) {
@@ -44,7 +44,10 @@ export class Quiescence {
     return this.#state === "resting";
   }
 
-  /** Counts a tick of a leader; after enough of them without work the group settles. */
+  /**
+   * Counts a leader's tick. After `quietTicks` idle ticks in a row, the leader starts to quiesce
+   * the group.
+   */
   tickLeader(node: RawNode, hasWork: boolean): void {
     const { quietTicks } = this.#host;
     if (quietTicks === 0) return;
@@ -63,9 +66,9 @@ export class Quiescence {
   }
 
   /**
-   * Returns the message to send for a message of the core. While the group settles, heartbeats are
-   * marked as requests to rest. So is the heartbeat of the tick in which the leader starts to rest,
-   * since a plain one would wake the followers.
+   * Marks an outgoing heartbeat as a request to quiesce, unless the group is awake. This includes
+   * the heartbeat of the tick in which the leader quiesces, since a plain heartbeat would wake the
+   * followers. Other messages are returned unchanged.
    */
   outgoing(node: RawNode, message: Message): Message {
     if (this.#state === "awake" || message.type !== "heartbeat") return message;
@@ -74,8 +77,8 @@ export class Quiescence {
   }
 
   /**
-   * Handles the part of an incoming message that concerns resting. Returns true if the message need
-   * not be passed to the core.
+   * Updates the quiescence state for an incoming message. Returns true if the message need not be
+   * passed to the Raft core.
    */
   step(node: RawNode, message: Message): boolean {
     if (message.type === "heartbeat" && message.index > 0) {
@@ -106,7 +109,8 @@ export class Quiescence {
   #stepRequest(node: RawNode, request: Message): void {
     if (!hasEverything(node, request)) {
       this.wake(node);
-      // The core learns the commit index, which may be all that was missing, and responds.
+      // Handle it as a normal heartbeat. That updates the commit index, which may be all that this
+      // follower lacks to quiesce.
       node.step(request);
       return;
     }

@@ -9,8 +9,8 @@ export interface RaftMetrics {
   readonly commitDuration: Summary;
   readonly applyBatchEntries: Summary;
   /**
-   * Time to apply a batch. Only batches whose rows were in memory count, since the time of other
-   * batches includes waiting.
+   * Time to apply a batch of entries. Batches that had to load rows from disk are not counted,
+   * since their time includes waiting.
    */
   readonly applyDuration: Summary;
   readonly groupsPerWrite: Summary;

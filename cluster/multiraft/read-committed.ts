@@ -6,7 +6,7 @@ import type { CommittedPage } from "./partition-log.ts";
 /** Reading blocks the event loop, so a page is short. */
 const PAGE_BYTES = 128 * 1024;
 
-/** See `PartitionLog.read`. */
+/** Reads a page of committed entries; implements `PartitionLog.read`. */
 export function readCommitted(
   log: GroupLog,
   after: number,
@@ -28,8 +28,8 @@ export function readCommitted(
 }
 
 /**
- * Returns the earlier parts of the proposal in which a page begins, or undefined if they may have
- * been compacted.
+ * If a page begins in the middle of a proposal that spans several entries, returns that proposal's
+ * earlier entries. Returns undefined if they may have been compacted.
  */
 function partsBefore(log: GroupLog, page: readonly Entry[]): Entry[] | undefined {
   const [first] = page;

@@ -15,7 +15,10 @@ interface ReadRound {
   ticks: number;
 }
 
-/** Size of a read request's context, which holds this process's mark and the round's number. */
+/**
+ * Size of the context of a read-index request: this process's random id, followed by the request's
+ * number.
+ */
 const CONTEXT_BYTES = 16;
 const MARK_BYTES = 8;
 
@@ -26,18 +29,18 @@ const MARK_BYTES = 8;
  * so its response is valid for each.
  */
 export class ReadWaiters {
-  /** Rounds in flight, by id. */
+  /** Read-index requests in flight, by id, each with the callers that share it. */
   readonly #rounds = new Map<number, ReadRound>();
-  /** Callers whose round has not started. */
+  /** Callers that wait for the next read-index request to be sent. */
   #gathering: Waiter[] = [];
   #nextId = 1;
   /**
-   * Distinguishes rounds from those of earlier runs of the process. A leader may still respond to
-   * an earlier run's round, and that must not confirm a current round with the same number.
+   * A random id of this process, sent with each read-index request. It keeps a late response to a
+   * request from before a restart from confirming a new request with the same number.
    */
   readonly #mark: Uint8Array;
 
-  /** @param mark eight random bytes */
+  /** @param mark eight random bytes that identify this process in its read-index requests */
   constructor(mark: Uint8Array) {
     this.#mark = mark;
   }
@@ -46,7 +49,10 @@ export class ReadWaiters {
     return this.#gathering.length === 0 && this.#rounds.size === 0;
   }
 
-  /** Adds a caller to the next round. */
+  /**
+   * Adds a caller to the next read-index request. Resolves with the read index once that is
+   * applied.
+   */
   add(): Promise<number> {
     return this.#add(true);
   }
@@ -60,8 +66,8 @@ export class ReadWaiters {
   }
 
   /**
-   * Starts a round for the waiting callers, if any. Returns the context that identifies it to the
-   * Raft core.
+   * Starts one read-index request for all waiting callers, if any. Returns the context that
+   * identifies the request to the Raft core.
    */
   startRound(): Uint8Array | undefined {
     if (this.#gathering.length === 0) return undefined;
@@ -74,7 +80,7 @@ export class ReadWaiters {
     return context;
   }
 
-  /** Records the confirmed read index of a round. */
+  /** Records the read index that the leader has confirmed for the request with this context. */
   confirm(context: Uint8Array, index: number): void {
     if (!this.#mark.every((byte, at) => context[at] === byte)) return;
     const view = new DataView(context.buffer, context.byteOffset, context.byteLength);
@@ -94,7 +100,10 @@ export class ReadWaiters {
     }
   }
 
-  /** Counts a tick; rounds not confirmed within `ticksMax` fail, since requests may be lost. */
+  /**
+   * Counts a tick, and fails the read-index requests that are unconfirmed after `ticksMax` ticks,
+   * since they may be lost.
+   */
   tick(ticksMax: number, makeError: () => Error): void {
     if (this.#rounds.size === 0) return;
     for (const [id, round] of this.#rounds) {

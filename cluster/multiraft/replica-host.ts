@@ -35,8 +35,8 @@ export interface ReplicaHost {
   /** Ensures that the replica's `collect` is called in this turn of the event loop or the next. */
   schedule(replica: Replica): void;
   /**
-   * Schedules the replica's `collect`. During a log write it waits for that write, so that
-   * proposals are batched.
+   * Schedules the processing of the replica's Raft output. If a log write is in progress, it waits
+   * for that write, so that proposals are batched.
    */
   scheduleBatched(replica: Replica): void;
   /** Groups that wait for capacity for their proposals. */

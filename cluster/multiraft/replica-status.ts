@@ -24,7 +24,7 @@ export interface ReplicaStatus {
   readonly progress: readonly ProgressStatus[];
   /** Target of a leadership transfer in progress; 0 for none. */
   readonly transferTarget: number;
-  /** True while the group rests: it exchanges no messages. */
+  /** True while the group is idle and exchanges no messages, not even heartbeats. */
   readonly isQuiescent: boolean;
   /** True while the state machine restores a snapshot. */
   readonly isRestoring: boolean;

@@ -63,7 +63,7 @@ export class Replica implements PartitionLog {
   readonly #elections: ElectionWatch;
   #machine: StateMachine | undefined;
   #parts: RunningReplicaParts | undefined;
-  /** The core of `#parts`, for the hot path. */
+  /** The Raft core. It duplicates `#parts.node` for the hot path. */
   #node: RawNode | undefined;
   /** The restore of a staged snapshot that is running before the core starts, if any. */
   #recovering: Promise<void> | undefined;
@@ -121,7 +121,7 @@ export class Replica implements PartitionLog {
     return this.#isStopped;
   }
 
-  /** True while ticks change nothing: for a sole leader, a resting group, or a non-member. */
+  /** True if the replica needs no ticks: it is a sole leader, in an idle group, or not a member. */
   get isQuiescent(): boolean {
     const { node, applier } = this.#parts ?? {};
     if (this.#isStopped || node === undefined || applier === undefined) return true;
@@ -247,7 +247,7 @@ export class Replica implements PartitionLog {
     this.#guard(() => {
       if (this.#parts === undefined) return;
       const { node, applier, snapshots } = this.#parts;
-      // Waiting requests cause ticks in a resting group; they must not time out a follower.
+      // Pending requests cause ticks even in a quiescent group, which must not time out a follower.
       if (!this.#quiescence.isResting) this.#leaderLoss.tick(node);
       applier.tick();
       snapshots.tick();
@@ -269,7 +269,7 @@ export class Replica implements PartitionLog {
       if (node === undefined) return;
       if (fromNode !== undefined) this.#members.learn(message, fromNode);
       const isVoteRequest = message.type === "pre-vote" || message.type === "vote";
-      // A resting group's members are settled, so ignore vote requests of removed replicas.
+      // A quiescent group's membership is final, so ignore vote requests of removed replicas.
       const isStranger = isVoteRequest && !this.#members.peers.includes(message.from);
       if (isStranger && this.#quiescence.isResting) return;
       // A leader that requests votes has restarted, and no longer leads.
@@ -310,7 +310,7 @@ export class Replica implements PartitionLog {
     });
   }
 
-  /** True if the next queued proposal is huge, and waits for its own write. */
+  /** True if the next queued proposal exceeds `messageBytesMax`, and so waits for its own write. */
   get holdsHuge(): boolean {
     return this.#proposals.isHugeNext;
   }
@@ -396,7 +396,7 @@ export class Replica implements PartitionLog {
     this.log.snapshotProvider = () => snapshots.offer();
     this.#members.set(node.confState());
     if (this.#members.peers.length === 0) node.campaign();
-    // A new group has no leader to wait for.
+    // A new group has no leader, so campaign without waiting for the election timeout.
     else if (node.term === 0) this.#leaderLoss.start(node, this.#members.confState, 0);
     this.#host.schedule(this);
   }
@@ -485,7 +485,7 @@ export class Replica implements PartitionLog {
   }
 
   /**
-   * Runs once a snapshot and the log after it are durable, and notifies other replicas. The core is
+   * Delivers the responses to a snapshot once it is durable, and queues its restore. The core is
    * notified only after the state machine has restored it, and does not campaign before.
    */
   #install(responses: readonly Message[], snapshot: Snapshot): void {
@@ -558,7 +558,7 @@ export class Replica implements PartitionLog {
   #announce(): void {
     const parts = this.#parts;
     if (parts === undefined || parts.applier.isBusy || this.#isStopped) return;
-    // The core may have changed since its output was last carried out.
+    // Check again: the role or term may have changed since the last `Ready` was processed.
     if (parts.leadership.note(parts.node)) this.#proposals.drop();
     parts.leadership.announce(parts.applier.appliedIndex, parts.node.term, this.leaderNode);
   }

@@ -18,7 +18,7 @@ export interface SnapshotOwner {
   readonly log: GroupLog;
   readonly appliedIndex: number;
   readonly isStopped: boolean;
-  /** Hands the message to the core. */
+  /** Passes a message to the replica's Raft core. */
   step(message: Message): void;
 }
 
@@ -27,7 +27,7 @@ interface AppliedWaiter {
   readonly resolve: () => void;
 }
 
-/** Offers images of one group's state to followers, and receives the leader's. */
+/** Sends snapshots of one group's state to followers, and receives snapshots from the leader. */
 export class SnapshotExchange {
   readonly #parts: SnapshotExchangeParts;
   readonly #pauseTicksMax: number;
@@ -47,7 +47,7 @@ export class SnapshotExchange {
   }
 
   /**
-   * Returns the snapshot metadata for the core to announce. The image itself is made only when it
+   * Returns the metadata of the snapshot that the Raft core may send. Its data is read only when it
    * is about to be sent.
    */
   offer(): Snapshot | undefined {
@@ -65,21 +65,22 @@ export class SnapshotExchange {
     return progress.some((peer) => peer.id === message.to && peer.state === "snapshot");
   }
 
-  /** Makes an image of the state. */
+  /** Takes a snapshot of the state machine. */
   open(): Promise<SnapshotSource> {
     return this.#parts.machine.snapshot();
   }
 
   /**
-   * Returns the message to send with an image at `index`, or `undefined` if the image is no longer
-   * useful.
+   * Returns the Raft message to send with a snapshot taken at `index`, or `undefined` if that
+   * snapshot is no longer useful.
    */
   async announce(message: Message, index: number): Promise<Message | undefined> {
-    // The image may include a batch whose completion has not been reported to this replica yet.
+    // The snapshot may include a batch that the state machine has applied but not yet reported, so
+    // wait for that report.
     await this.#whenApplied(index);
     if (!this.isWanted(message)) return undefined;
     const snapshot = describe(this.#parts.replica.log, index);
-    // A receiver that is not a member in the snapshot would ignore it.
+    // A follower ignores a snapshot whose membership does not include it.
     const isUsable = snapshot !== undefined && isMember(snapshot.confState, message.to);
     return isUsable ? { ...message, snapshot } : undefined;
   }
@@ -93,8 +94,8 @@ export class SnapshotExchange {
   }
 
   /**
-   * Receives an image. Resolves when it is durable here and the core has been notified, or when it
-   * is not needed. The state machine restores it afterwards.
+   * Receives a snapshot. Resolves when it is durable here and the Raft core has been notified, or
+   * when it is not needed. The state machine restores it afterwards.
    * @throws ClusterError `SNAPSHOT_REFUSED`, or the error of `chunks` or of the disk
    */
   async receive(message: Message, chunks: AsyncIterable<Uint8Array>): Promise<void> {
@@ -128,7 +129,10 @@ export class SnapshotExchange {
     for (const { resolve } of due) resolve();
   }
 
-  /** Ends all exchanges: the replica has stopped. */
+  /**
+   * Wakes all outgoing snapshots that wait for an index to be applied, because the replica has
+   * stopped.
+   */
   stop(): void {
     this.noteApplied(Number.POSITIVE_INFINITY);
   }

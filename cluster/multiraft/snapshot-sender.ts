@@ -11,7 +11,7 @@ export interface SnapshotSenderOptions {
   readonly metrics: RaftMetrics;
 }
 
-/** An image that a follower needs. */
+/** A queued request to send a snapshot to a follower. */
 interface SnapshotJob {
   readonly replica: Replica;
   readonly message: Message;
@@ -47,13 +47,13 @@ export class SnapshotSender {
     this.#sending ??= this.#sendAll();
   }
 
-  /** Stops making images. A transfer in progress ends when the connections close. */
+  /** Stops taking snapshots. A transfer in progress ends when the connections close. */
   stop(): void {
     this.#isClosed = true;
     this.#waiting = [];
   }
 
-  /** Resolves when no image is open; call after the connections were closed. */
+  /** Resolves when all snapshots are closed. Call it after closing the connections. */
   async ended(): Promise<void> {
     await this.#sending;
   }

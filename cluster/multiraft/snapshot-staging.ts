@@ -16,7 +16,7 @@ const COMPLETE_SUFFIX = ".snapshot";
 const COMPLETE_NAME = /^(\d+)-(\d+)\.snapshot$/;
 /** Size of a frame's header, which holds its length and checksum. */
 const FRAME_HEADER_BYTES = 8;
-/** Each write waits for the disk, so frames are written together. */
+/** Frames are buffered up to this many bytes per write, since each write waits for the disk. */
 const WRITE_BYTES = 4 * 1024 * 1024;
 const WRITE_PARTS_MAX = 512;
 

@@ -5,14 +5,15 @@ import type { StateMachine } from "./state-machine.ts";
 
 /** The storage responses to an append with a snapshot, split by when they may be delivered. */
 export interface SnapshotResponses {
-  /** Responses to deliver once the log and the image are durable. */
+  /** Responses to deliver once the log and the received snapshot are durable. */
   readonly written: readonly Message[];
-  /** The response to deliver once the state machine has restored the image too. */
+  /** The response to deliver once the state machine has restored the snapshot. */
   readonly installed: Message;
 }
 
 /**
- * Separates the acknowledgement of a snapshot from that of the entries and state written with it.
+ * Splits the responses to a log append that includes a snapshot: those to deliver once the write is
+ * durable, and the one to deliver once the snapshot is restored.
  */
 export function splitResponses(responses: readonly Message[]): SnapshotResponses {
   const answer = assertPresent(

@@ -1,7 +1,7 @@
 import type { Replica } from "../multiraft/replica.ts";
 import { METADATA_GROUP } from "../placement/replica-locations.ts";
 
-/** The part of a replica that identifies its group's members. */
+/** The fields of a replica that are needed to find the nodes of its group's members. */
 export type GroupMember = Pick<Replica, "group" | "replicaId" | "appliedIndex" | "nodeOf"> & {
   readonly log: Pick<Replica["log"], "confStateAt">;
 };

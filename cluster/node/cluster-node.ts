@@ -274,7 +274,10 @@ export class ClusterNode implements Cluster {
     return isBurnt ? removed(nodeId) : this.#incarnations.refusalOf(identity);
   }
 
-  /** Returns the origin of the cluster's seed, according to this node's copy of the metadata. */
+  /**
+   * Returns the id of the backup or snapshots from which the cluster was restored, if any, from
+   * this node's copy of the metadata.
+   */
   async seedOrigin(): Promise<string | undefined> {
     return this.#machinery && seedOriginOf(this.#machinery.metadata);
   }
@@ -331,8 +334,8 @@ export class ClusterNode implements Cluster {
         partitionId: number;
         voters?: readonly number[];
       };
-      // Catch up with the latest table first. With an older table, the replica would add the lost
-      // replicas again.
+      // Catch up with the latest partition table first. With an older table, the recovered replica
+      // would add the lost replicas to its group again.
       await machinery.metadata.getLatest(PARTITION_TABLE_DOCUMENT);
       await machinery.replicaManager.recoverAlone(partitionId, voters);
       return encodeJson({});

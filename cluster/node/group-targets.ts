@@ -9,7 +9,10 @@ import { METADATA_GROUP } from "../placement/replica-locations.ts";
 
 export interface NodeLiveness {
   isAlive(nodeId: number): boolean;
-  /** Whether a node has been given up. */
+  /**
+   * Whether a node counts as permanently lost: an operator has marked it so, or it has been dead
+   * too long.
+   */
   isGone(record: NodeRecord): boolean;
 }
 

@@ -34,7 +34,9 @@ export interface NodeFoundation {
   readonly transport: NodeTransport;
   /** The result of joining or creating a cluster; `undefined` for a member that restarts. */
   readonly bootstrapped: BootstrapResult | undefined;
-  /** The initial data of the partitions, if this node creates the cluster from a seed. */
+  /**
+   * The initial data of the partitions, if this node creates the cluster by restoring snapshots.
+   */
   readonly seed: StagedSeed | undefined;
 }
 
@@ -168,9 +170,9 @@ export class NodeMachinery {
   }
 
   /**
-   * Whether a group may add members now. A node that leads the metadata alone first compacts its
-   * log, so that new members get a snapshot. After a recovery, their logs may hold the membership
-   * of another history.
+   * Whether a group may add members now. A sole member of the metadata group first compacts its
+   * log, so that new members start from a snapshot. After an unsafe recovery, their own logs may
+   * hold an obsolete membership.
    */
   #mayGrow({ group, term, confState }: ReplicaStatus, { voters, learners }: GroupTarget): boolean {
     if (group !== METADATA_GROUP) return true;
@@ -257,7 +259,8 @@ async function openMetadata(
 ): Promise<MetadataParts> {
   const { clock, scheduler, logger } = options;
   const { nodeId, isFounder, generation } = directory.identity;
-  // The founder is the first member. All other nodes learn the members from the leader.
+  // The node that created the cluster is the metadata group's first voter. All other nodes learn
+  // the members from the leader.
   const bootstrap = { ...EMPTY_CONF_STATE, voters: isFounder ? [nodeId] : [] };
   const replica = multiRaft.addReplica(METADATA_GROUP, nodeId, bootstrap);
   const group = await MetadataGroup.load({
@@ -286,8 +289,9 @@ async function openMetadata(
 }
 
 /**
- * Whether the metadata group may still need recovery from the loss of these nodes. After a recovery
- * it does not, so a restart with the same setting must not drop the voters that have joined since.
+ * Whether the metadata group still needs to be recovered from the loss of these nodes. It is false
+ * after the recovery, so that a restart with `recoverMetadata` still set does not drop the voters
+ * that have joined since.
  */
 function isLacking({ log, replicaId }: Replica, lostNodes: readonly number[]): boolean {
   const { voters, votersOutgoing } = log.configurations.at(-1)?.confState ?? EMPTY_CONF_STATE;

@@ -40,8 +40,8 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     if (typeof options.engine === "function") cleanup.push(() => engine.close());
     let node: ClusterNode | undefined;
     /**
-     * True while this node stages a seed or starts its groups, but not while it searches for its
-     * cluster.
+     * True while this node writes the data to restore or starts its Raft groups, but not while it
+     * searches for its cluster.
      */
     let isPreparing = true;
     const signs = new ExistingClusterSigns(options.clock, options.conditions ?? NOOP_CONDITIONS);
@@ -51,8 +51,8 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
       closeNodes: () => node?.closeNodes(),
     });
     cleanup.push(() => transport.close());
-    // Stage in the background, so that other nodes can learn meanwhile that this node is about to
-    // create the cluster.
+    // Write the data to restore in the background, so that other nodes can learn meanwhile that
+    // this node is about to create the cluster.
     const staging = stageSeed(options, { directory, engine }, () =>
       findSeedOrigins(transport, otherSeeds(options)),
     );
@@ -115,8 +115,8 @@ async function openTransport(
     ...(busyShare === undefined ? {} : { busyShare }),
     ...hooks,
     onRefused: (error, address) => {
-      // The transport itself warns of other refusals. They are transient: a node has got another
-      // id, or is starting.
+      // Only permanent refusals stop this node. The transport logs the transient ones, which mean
+      // that a node has got another id or is starting.
       if (!FATAL_REFUSALS.has(error.code)) return;
       logger.error("Another node turns this one away", { address, error });
       options.onFatal(error);
@@ -138,8 +138,8 @@ async function openEngine(
   directory: DataDirectory,
 ): Promise<KeyValueEngine> {
   if (typeof engine !== "function") return engine;
-  // Abandoned images may have filled the disk, and the engine could then not be opened to delete
-  // them.
+  // An abandoned restore may have filled the disk, so that the engine cannot even be opened. Delete
+  // its files first.
   if (hasAbandonedSeed(directory)) removeEngine?.(directory.enginePath);
   return engine(directory.enginePath);
 }

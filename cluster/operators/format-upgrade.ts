@@ -36,10 +36,7 @@ export async function enableNewestFormat(
   return { format: Math.max(previousFormat, FORMAT_VERSION), previousFormat };
 }
 
-/**
- * Whether this node is the only one that is not gone. It then need not wait for other nodes to
- * upgrade.
- */
+/** Whether all other nodes are marked as gone. This node then need not wait for them to upgrade. */
 export function isOnlyNode({ nodes }: NodesDocument, nodeId: number): boolean {
   return nodes.every((node) => node.nodeId === nodeId || node.storageState === "gone");
 }

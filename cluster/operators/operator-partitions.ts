@@ -254,10 +254,12 @@ function describePartition(
       .get(nodeId)
       ?.find((replica) => replica.partitionId === partitionId && replica.replicaId === replicaId);
   const isLiving = (replica: PartitionReplica) => reportOf(replica)?.isStopped === false;
-  // A replica that is about to join has no vote yet. The newest log determines which replicas vote.
+  // Take the voters from the replica with the newest log. A replica that is about to join has no
+  // vote yet.
   const present = survivorsAmong(replicasOf(partition, reports));
   const [newest] = present;
-  // A replica counts from when it votes until another replica takes over its vote.
+  // Count only running replicas that vote. A leaving replica counts until its replacement takes
+  // over its vote.
   const voters = allReplicas(partition).filter(
     (each) => isLiving(each) && leader?.voters.includes(each.replicaId) !== false,
   );

@@ -27,7 +27,8 @@ import {
 } from "./table-editor.ts";
 
 /**
- * Loading a partition's state may take a while. The timeout of tools is slightly longer than this.
+ * Timeout of the recovery call to the surviving replica, which may need a while to load its state.
+ * The CLI's own timeout is slightly longer.
  */
 const RECOVER_TIMEOUT_MS = 8_000;
 /** Name of the document that records unsafe recoveries. */
@@ -163,7 +164,8 @@ function checkNames(
   if (missing !== undefined) {
     throw new ClusterError("NODE_UNREACHABLE", `No replica answers on node ${missing}`);
   }
-  // Leaving replicas need not be named, since not every version of the command knows about them.
+  // The operator need not list replicas that are being removed, since some CLI versions do not show
+  // them.
   const unnamed = survivors.find(
     ({ nodeId, replicaId }) =>
       !names.includes(nodeId) && replicas.some((replica) => replica.replicaId === replicaId),

@@ -56,7 +56,7 @@ export interface FinishUpgradeReply {
 export type NodeReply = NodeInfo;
 
 export interface StatusNodeReply extends NodeReply {
-  /** Missing if the node did not respond. */
+  /** The node's own status report. Missing if the node did not respond. */
   readonly report?: NodeReport | undefined;
 }
 
@@ -107,7 +107,7 @@ export interface PartitionReply {
 /** All partitions, and the nodes that they are on. */
 export interface PartitionsReply {
   readonly partitions: readonly PartitionReply[];
-  /** Missing from versions that do not send the node names. */
+  /** The ids and names of the nodes. Older versions omit this field. */
   readonly nodes?: readonly Pick<NodeReply, "nodeId" | "nodeName">[];
 }
 
@@ -165,7 +165,7 @@ export interface ConfigReply {
   readonly version: number;
   readonly partitionCount: number;
   readonly replication: Replication;
-  /** A message that describes which guarantees are lost with so few nodes. */
+  /** A warning that says which fault tolerance is lost because the cluster has too few nodes. */
   readonly weakness?: string | undefined;
 }
 

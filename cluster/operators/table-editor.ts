@@ -22,7 +22,10 @@ export async function readTable(metadata: Metadata): Promise<PlacementTable> {
   return tableOf(await metadata.get(PARTITION_TABLE_DOCUMENT));
 }
 
-/** @throws ClusterError `NOT_PROVISIONED` without a document */
+/**
+ * Decodes the partition table from its metadata document.
+ * @throws ClusterError `NOT_PROVISIONED` if the document does not exist yet
+ */
 export function tableOf(document: MetadataDocument | undefined): PlacementTable {
   if (document !== undefined) return decodePartitionTable(document.contents, document.version);
   throw new ClusterError(

@@ -25,7 +25,10 @@ export function equalKeyRange(partitionId: number, count: number): PartitionKeyR
   return { start: boundary(partitionId, count), end: boundary(partitionId + 1, count) - 1n };
 }
 
-/** Index of the equal range that holds `key`: floor(key·count / 2^64). */
+/**
+ * Returns the partition that holds `key` if the key space is split into `count` equal ranges:
+ * floor(key·count / 2^64).
+ */
 export function equalPartitionOf(key: bigint, count: number): number {
   return Number((key * BigInt(count)) >> KEY_SPACE_BITS);
 }

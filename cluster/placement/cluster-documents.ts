@@ -8,7 +8,10 @@ import { ReplicaLocations } from "./replica-locations.ts";
 /** Receives changes of the nodes document and the partition table. */
 export interface DocumentListener {
   onNodes(nodes: NodesDocument): void;
-  /** Called for every partition table except the first, which `follow` waits for. */
+  /**
+   * Called for each new version of the partition table, except the first, which startup waits for
+   * instead.
+   */
   onTable(table: PlacementTable): void;
   /** Called after every change of the nodes document or the partition table. */
   onChange(): void;

@@ -130,8 +130,8 @@ export class PlacementController {
    * `SURELY_DEAD_MS`.
    */
   isSurelyDead(nodeId: number): boolean {
-    // Refresh liveness here: quiet rounds are seconds apart, and a joining node that requests the
-    // dead node's name gives up soon.
+    // Refresh liveness now: the controller's rounds can be seconds apart, and a node that wants to
+    // join under the dead node's name gives up soon.
     this.#health.observe(this.#options.membership.nodes());
     const { isAlive, sinceMs } = this.#health.of(nodeId);
     return this.#ledSinceMs !== undefined && !isAlive && sinceMs >= SURELY_DEAD_MS;

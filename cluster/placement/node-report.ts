@@ -35,7 +35,7 @@ export interface ReplicaReport {
   readonly voters: readonly number[];
   readonly votersOutgoing: readonly number[];
   readonly learners: readonly number[];
-  /** Empty unless this replica leads. */
+  /** The replication progress of the group's members. Empty unless this replica leads. */
   readonly members: readonly MemberReport[];
   readonly isQuiescent: boolean;
   readonly isRestoring: boolean;
@@ -61,8 +61,8 @@ export interface NodeReport {
   /** The node's current problems. Older versions omit this field. */
   readonly conditions?: readonly Condition[];
   /**
-   * Notices are separate from `conditions`, because the CLI of older versions reports a cluster
-   * with any condition as degraded.
+   * The node's health conditions of severity `notice`. They are not in `conditions`, because older
+   * CLIs report a cluster with any entry there as degraded.
    */
   readonly notices?: readonly Condition[];
   /**

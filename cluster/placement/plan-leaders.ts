@@ -34,8 +34,8 @@ export interface LeaderTransfer {
 /** The leader counts of two nodes may differ by this much without causing a transfer. */
 const HYSTERESIS = 1;
 /**
- * Each round moves one in this many surplus leaders, because a transfer briefly pauses the
- * partition's keys.
+ * Each balancing round moves only 1/`ROUNDS` of the surplus leaders, because a transfer briefly
+ * makes its partition unavailable.
  */
 const ROUNDS = 4;
 
@@ -141,7 +141,8 @@ interface LeaderLoad {
 function gainOf(from: LeaderLoad, to: LeaderLoad): number {
   const onNode = from.onNode - to.onNode;
   if (onNode > HYSTERESIS) return onNode;
-  // The two nodes would only swap their counts, which helps if it evens out their machines.
+  // The two nodes would only swap their leader counts. That is worthwhile only if it evens out the
+  // counts of their machines.
   const isBetween = onNode === HYSTERESIS && from.onMachine - to.onMachine > HYSTERESIS;
   return isBetween ? onNode : 0;
 }

@@ -147,8 +147,8 @@ class Planner {
   }
 
   /**
-   * Picks live nodes that hold no replica of the partition. It picks the best nodes even if they
-   * are busy with other moves. The partition then waits, because a worse choice would be permanent.
+   * Picks live nodes for a partition's new replicas. It picks the best nodes even if they are busy
+   * with other moves; the partition then waits, because a worse choice would be permanent.
    */
   #additions(
     partition: PartitionPlacement,
@@ -167,8 +167,8 @@ class Planner {
   }
 
   /**
-   * Keeps replicas that should leave while there is no replacement for them, preferring those on
-   * live nodes.
+   * Keeps replicas that were to be removed, as far as needed to reach the target number of voters.
+   * It prefers those on live nodes.
    */
   #retain(wanted: number[], current: readonly number[]): void {
     const others = current.filter((nodeId) => !wanted.includes(nodeId));

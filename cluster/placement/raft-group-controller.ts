@@ -32,7 +32,7 @@ export interface RaftGroupControllerOptions {
    */
   mayLead(group: number, nodeId: number): Promise<boolean>;
   /**
-   * False while a voter that is about to be removed may hold the last copy of entries that are
+   * Whether a voter may be removed now. False while it may hold the last copy of entries that are
    * still needed.
    */
   mayShrink(group: number, change: string): boolean;
@@ -50,8 +50,8 @@ interface GroupProgress {
 
 const BUSY_MS = 100;
 /**
- * The number of checks that use the short interval after `poke`, because this node may become the
- * leader of a group in that time.
+ * The number of checks at the short interval after a change is signalled, since this node may soon
+ * become the leader of a group.
  */
 const EAGER_CHECKS = 20;
 /**

@@ -10,7 +10,10 @@ interface GroupLocations {
   replicaByNode: Map<number, number>;
   /** Replicas that the newest table lists. */
   listed: ReadonlySet<number>;
-  /** A smaller id that is not in `listed` belongs to a removed replica. */
+  /**
+   * The id that the partition's next replica will get. A smaller id that is not in `listed` belongs
+   * to a removed replica.
+   */
   nextReplicaId: number;
 }
 
@@ -50,8 +53,9 @@ export class ReplicaLocations implements ReplicaDirectory {
   }
 
   /**
-   * True if the replica had left its group when the table was written. After an unsafe recovery,
-   * the abandoned replicas may come back and elect a leader before they learn of their removal.
+   * True if the replica has been removed from the partition table. Its messages must be ignored:
+   * after an unsafe recovery, abandoned replicas may come back and elect a leader before they learn
+   * of their removal.
    */
   isGone(group: number, replicaId: number): boolean {
     const locations = this.#groups.get(group);

@@ -22,8 +22,8 @@ export interface ReplicaManagerOptions {
    */
   readonly hasHistory: boolean;
   /**
-   * Returns the position after which a new group's log starts, if the storage engine already holds
-   * an image of the partition.
+   * Returns the index and term after which a new group's log starts, if the partition was restored
+   * from a snapshot.
    */
   seedOf?(partitionId: number): { readonly index: number; readonly term: number } | undefined;
   createStateMachine(partitionId: number, log: PartitionLog): Promise<StateMachine>;
@@ -51,7 +51,10 @@ const RETRY_MS = 2_000;
 export class ReplicaManager {
   readonly #options: ReplicaManagerOptions;
   readonly #running = new Map<number, Replica>();
-  /** By partition, a promise that resolves when the result of `recoverAlone` is durable. */
+  /**
+   * By partition id, a promise that resolves when the partition's unsafe recovery on this node is
+   * durable.
+   */
   readonly #alone = new Map<number, Promise<void>>();
   #wanted: PlacementTable | undefined;
   #isConfirmed = false;
@@ -100,7 +103,8 @@ export class ReplicaManager {
     // Only the caller sees a failure. The queued promise must not reject, because an unhandled
     // rejection would end the process.
     this.#working = work.then(goOn, goOn);
-    // Wait for durability outside the queue, so that a full disk blocks only this recovery.
+    // Wait for durability outside the manager's serial work queue, so that a full disk blocks only
+    // this recovery.
     const { isDurable } = await work;
     await isDurable;
   }
@@ -208,7 +212,8 @@ export class ReplicaManager {
     }
     const { group, replicaId } = running;
     const { confState } = running.status();
-    // An earlier attempt completed after its caller had given up.
+    // The replica is already the only voter: an earlier recovery completed after its caller timed
+    // out.
     if (isLoneVoter(confState, replicaId)) return { isDurable: this.#alone.get(partitionId) };
     if (expected !== undefined && !isSameSet(expected, confState.voters)) {
       const text = `The members of partition ${partitionId} have changed meanwhile; try again`;

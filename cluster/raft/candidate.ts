@@ -45,9 +45,8 @@ function stepVoteResponse(raft: Raft, message: Message): void {
   const isPreElection = raft.role === "pre-candidate";
   // Late pre-vote responses do not count in the election that follows the pre-vote.
   if (isPreElection !== (message.type === "pre-vote-response")) return;
-  // The voter's committed entry matches this log in index and term, so all entries up to it are
-  // committed here too. They may change the set of voters, so the candidate steps down to apply
-  // them first.
+  // A rejection carries the voter's last committed index and term. If this log has that entry,
+  // commit up to it, and step down to apply those entries first, since they may change the voters.
   if (message.reject && raft.log.maybeCommit(message.commit, message.logTerm)) {
     raft.becomeFollower(raft.term, NO_NODE);
     return;

@@ -50,7 +50,7 @@ export function startElection(raft: Raft, kind: CampaignKind): void {
 export function campaign(raft: Raft, kind: CampaignKind): void {
   const { logSink, log } = raft;
   if (!raft.isPromotable()) {
-    // A snapshot may have arrived between the pre-election and its last vote.
+    // This can happen if a snapshot arrived while the pre-vote was in progress.
     logSink?.warn(`${hex(raft.id)} is unpromotable; campaign() should have been called`);
   }
   const isPreElection = kind === "pre-election";
@@ -196,8 +196,8 @@ function hasUnappliedConfChange(raft: Raft): boolean {
   // Scan in pages, because the unapplied entries may be too large to hold in memory together.
   while (next <= log.committed) {
     const page = log.slice(next, log.committed + 1, log.applyingBytesMax);
-    // The entries are already applied and compacted, but the acknowledgement has not arrived. Wait
-    // for it.
+    // The entries were already applied and compacted, but the apply thread has not acknowledged
+    // that yet. Do not campaign until it has.
     if (typeof page === "string") return true;
     assert(page.length > 0, "a page of entries holds at least one");
     if (page.some((entry) => isConfChange(entry.type))) return true;

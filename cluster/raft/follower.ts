@@ -92,7 +92,10 @@ export function stepAppend(raft: Raft, message: Message): void {
   raft.send(response);
 }
 
-/** Adopts the leader's commit index, and echoes the heartbeat's read position in the response. */
+/**
+ * Adopts the leader's commit index, and responds. The response echoes the heartbeat's context,
+ * which confirms pending reads.
+ */
 export function stepHeartbeat(raft: Raft, message: Message): void {
   raft.log.commitTo(message.commit);
   const response = createMessage("heartbeat-response", message.from);

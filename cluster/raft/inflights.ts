@@ -10,7 +10,10 @@ const INITIAL_CAPACITY = 8;
 export class Inflights {
   readonly #countMax: number;
   readonly #bytesMax: number;
-  /** Ring of the last entry index of each message, and of its payload bytes. */
+  /**
+   * Ring buffer with the last entry index of each message in flight. `#sizes` holds their payload
+   * bytes.
+   */
   #lastIndexes: number[] = [];
   #sizes: number[] = [];
   #start = 0;

@@ -45,8 +45,8 @@ export function releasePostponedReads(raft: Raft): void {
 }
 
 /**
- * Records the read position that a follower confirmed, and answers the reads that a quorum has
- * confirmed.
+ * Records a follower's heartbeat response as a confirmation of pending reads, and answers the reads
+ * that a quorum has confirmed.
  */
 export function stepReadConfirmation(raft: Raft, from: number, position: Uint8Array): void {
   if (!raft.readOnly.acknowledge(from, position)) {
@@ -94,7 +94,7 @@ function answer(raft: Raft, read: PendingRead): void {
   raft.send(message);
 }
 
-/** The context of a read request travels as the payload of a single entry. */
+/** Wraps the context of a read-index request in an entry, which is how Raft messages carry it. */
 export function readEntry(context: Uint8Array): Entry {
   return { term: 0, index: 0, type: "normal", data: context };
 }

@@ -32,7 +32,8 @@ export function becomeLeader(raft: Raft): void {
   const own = raft.tracker.memberProgress(raft.id);
   own.becomeReplicate();
   own.recentActive = true;
-  // An older membership change may be anywhere in the uncommitted tail.
+  // The uncommitted entries may include a membership change, so accept no new change until all are
+  // applied.
   raft.pendingConfIndex = raft.log.lastIndex();
   // Entries of older terms commit only together with an entry of this term, so append an empty
   // entry.
@@ -234,8 +235,8 @@ function stepAppendAccepted(raft: Raft, peer: Progress, index: number): void {
   } else if (peer.state === "replicate") {
     peer.inflights.freeUpTo(index);
   } else if (peer.match + 1 >= raft.log.firstIndex()) {
-    // Any snapshot from which the log can continue is enough, even if it is not the snapshot that
-    // was sent.
+    // The follower has caught up far enough to continue from the log, so resume replication. It
+    // does not matter which snapshot it installed.
     raft.logSink?.debug(
       `${hex(raft.id)} recovered from needing snapshot, resumed sending replication messages ` +
         `to ${hex(peer.id)} [${describeProgress(peer.status())}]`,
@@ -284,7 +285,8 @@ function stepHeartbeatResponse(raft: Raft, peer: Progress, message: Message): vo
 
 function stepSnapshotStatus(raft: Raft, peer: Progress, isFailure: boolean): void {
   if (peer.state !== "snapshot") return;
-  // A failed snapshot gives no information about the follower's log.
+  // The follower has not installed the snapshot, so probing must not start from the snapshot's
+  // index.
   if (isFailure) peer.pendingSnapshot = 0;
   peer.becomeProbe();
   raft.logSink?.debug(

@@ -138,10 +138,10 @@ export class RaftLog {
   }
 
   /**
-   * Largest position at or below `index` whose term is at most `term`.
+   * Returns the last position at or below `index` whose term is at most `term`.
    *
-   * Where the two logs agree, their terms agree too; so everything above that position in a log
-   * with higher terms is known to differ and need not be probed.
+   * It is used after a rejected append: later entries have higher terms than the other replica's
+   * entries, so they cannot match and need not be probed.
    */
   findConflictByTerm(index: number, term: number): LogPosition {
     for (let at = index; at > 0; at -= 1) {
@@ -218,7 +218,8 @@ export class RaftLog {
     if (last === undefined) return;
     assert(last.index <= this.committed, "only committed entries are applied");
     this.applying = last.index;
-    // A slice that was cut short means that the next entry would break the budget.
+    // Pause applying if these entries stop short of the appliable index: the next entry would have
+    // exceeded the byte limit.
     if (this.applyingBytesMax === Number.POSITIVE_INFINITY) {
       this.#applyingPaused = last.index < this.maxAppliableIndex(allowUnstable);
       return;

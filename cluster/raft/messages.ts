@@ -51,7 +51,10 @@ export interface Message {
   readonly snapshot: Snapshot | undefined;
   readonly reject: boolean;
   readonly rejectHint: number;
-  /** The transfer mark in a vote request, or the read position in a heartbeat and its response. */
+  /**
+   * In a vote request, marks an election for a leadership transfer. In a heartbeat and its
+   * response, the count of reads to confirm.
+   */
   readonly context: Uint8Array;
   /** Messages to deliver, in order, once a storage message has been carried out. */
   readonly responses: readonly Message[];
@@ -60,7 +63,7 @@ export interface Message {
 /** A message under construction. */
 export type MessageDraft = { -readonly [Field in keyof Message]: Message[Field] };
 
-/** No node: unknown leader, no vote, no transfer target. */
+/** The id that stands for no node: no known leader, no vote cast, or no transfer target. */
 export const NO_NODE = 0;
 
 /** Addressee of `storage-append` messages; never the id of a node. */

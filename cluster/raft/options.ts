@@ -60,9 +60,9 @@ export interface RaftOptions {
   /** Skips the checks of membership changes when they are proposed. Default false. */
   readonly disableConfChangeValidation?: boolean;
   /**
-   * Vote rejections carry the voter's commit index. Without this, the only replica that knows that
-   * a membership change has committed may be a removed voter, while the remaining replicas still
-   * need its vote. Default false.
+   * If true, vote rejections carry the voter's commit index. This avoids a deadlock in which only a
+   * removed voter knows that its removal has committed, while the other replicas still wait for its
+   * vote. Default false.
    */
   readonly refusalsTellCommit?: boolean;
   /**
@@ -99,7 +99,7 @@ export function resolveOptions(options: RaftOptions): RaftSettings {
     applied: options.applied ?? 0,
     asyncStorageWrites: options.asyncStorageWrites ?? false,
     appendBytesMax,
-    // At least one byte, so that handing out one entry at a time is the tightest budget.
+    // Use at least one byte. That is the tightest limit: entries are then applied one at a time.
     applyingBytesMax: Math.max(1, applyingBytesMax === 0 ? appendBytesMax : applyingBytesMax),
     uncommittedBytesMax: uncommittedBytesMax === 0 ? Infinity : uncommittedBytesMax,
     inflightAppendsMax: options.inflightAppendsMax ?? 256,

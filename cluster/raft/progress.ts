@@ -39,8 +39,8 @@ export class Progress {
   /** First index to send next. */
   next: number;
   /**
-   * The highest commit index sent. It only avoids empty messages, and the replica may not have
-   * received it.
+   * The highest commit index sent to the replica, which may not have received it. It serves only to
+   * avoid redundant empty appends.
    */
   sentCommit = 0;
   /** The index of the snapshot that is being sent, or 0. */
@@ -71,7 +71,7 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // A snapshot that was reported as installed may be ahead of the last acknowledgement.
+    // After a snapshot, probe from the snapshot's index, which may be ahead of `match`.
     const known = this.state === "snapshot" ? this.pendingSnapshot : 0;
     this.#enter("probe");
     this.next = Math.max(this.match, known) + 1;
@@ -97,8 +97,8 @@ export class Progress {
         this.next += count;
         this.inflights.add(this.next - 1, bytes);
       }
-      // When the window is full, pause until the follower responds. A message sent then is only a
-      // probe.
+      // When the in-flight window is full, pause until the follower responds. Only empty probes are
+      // sent meanwhile.
       this.appendsPaused = this.inflights.isFull();
     } else if (count > 0) {
       this.appendsPaused = true;

@@ -16,7 +16,7 @@ export function isIdleLeader(raft: Raft): boolean {
   for (const peer of tracker.peers) {
     if (peer.id === raft.id) continue;
     if (peer.match !== last || peer.state !== "replicate") return false;
-    // A follower needs the final commit index to recognize that it is fully caught up.
+    // A follower cannot quiesce until it has been sent the final commit index.
     if (peer.sentCommit < last) return false;
   }
   return true;

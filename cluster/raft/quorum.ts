@@ -2,9 +2,9 @@ export type VoteResult = "won" | "lost" | "pending";
 
 /** Voters of a configuration; the outgoing half is empty unless the configuration is joint. */
 export interface JointVoters {
-  /** Ascending ids. */
+  /** Ids of the voters of the new configuration, or of the only one, in ascending order. */
   readonly incoming: readonly number[];
-  /** Ascending ids. */
+  /** Ids of the voters of the old configuration during joint consensus, in ascending order. */
   readonly outgoing: readonly number[];
 }
 

@@ -94,7 +94,10 @@ export class Raft {
     this.vote = state.vote;
   }
 
-  /** Queues a message, filling in sender and term. Replies that claim durability are held. */
+  /**
+   * Queues a message, filling in sender and term. Responses that vouch for data on disk are held
+   * until it is durable.
+   */
   send(message: MessageDraft): void {
     if (message.from === NO_NODE) message.from = this.id;
     switch (message.type) {
@@ -102,12 +105,13 @@ export class Raft {
       case "vote-response":
       case "pre-vote":
       case "pre-vote-response":
-        // The caller sets the term, because an election's term is not always the sender's term.
+        // The caller sets the term of vote messages, since it can differ from the sender's term, as
+        // in a pre-vote.
         assert(message.term !== 0, "an election message carries a term");
         break;
       case "propose":
       case "read-index":
-        // The receiver treats forwarded requests as local messages, regardless of its term.
+        // Forwarded requests carry no term, so that the leader treats them like local requests.
         assert(message.term === 0, "a forwarded request carries no term");
         break;
       default:

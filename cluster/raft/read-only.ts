@@ -30,7 +30,7 @@ export class ReadOnlyQueue {
   #received = 0;
   #confirmed = 0;
   readonly #acked = new Map<number, number>();
-  /** Highest count acknowledged by a replica, for the quorum arithmetic. */
+  /** Returns the number of reads that a replica has confirmed in its heartbeat responses. */
   readonly ackedOf: AckedIndex = (id) => this.#acked.get(id);
 
   get pendingCount(): number {
@@ -44,14 +44,17 @@ export class ReadOnlyQueue {
     this.#acked.set(leaderId, this.#received);
   }
 
-  /** Position to send with a heartbeat; `undefined` if nothing waits for confirmation. */
+  /**
+   * Returns the count of reads received so far, encoded for a heartbeat, or `undefined` if no read
+   * waits for confirmation.
+   */
   position(): Uint8Array | undefined {
     return this.#pending.length === 0 ? undefined : encodePosition(this.#received);
   }
 
   /**
-   * Records the position in a replica's heartbeat response. Returns false if the position is
-   * invalid.
+   * Records the count of reads that a replica has echoed in its heartbeat response. Returns false
+   * if that count is invalid.
    */
   acknowledge(id: number, position: Uint8Array): boolean {
     const count = decodePosition(position);
@@ -60,7 +63,7 @@ export class ReadOnlyQueue {
     return true;
   }
 
-  /** Removes and returns all reads up to a confirmed count. */
+  /** Removes and returns the pending reads that are among the first `confirmed` reads received. */
   release(confirmed: number): readonly PendingRead[] {
     const count = Math.min(confirmed, this.#received) - this.#confirmed;
     if (count <= 0) return [];

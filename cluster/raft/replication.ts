@@ -63,7 +63,10 @@ export function broadcastPending(raft: Raft): void {
   }
 }
 
-/** Sends a heartbeat, with the read position if reads wait for confirmation. */
+/**
+ * Sends a heartbeat to every other member. If reads wait for confirmation, it carries the count of
+ * reads received.
+ */
 export function broadcastHeartbeat(raft: Raft): void {
   const context = raft.readOnly.position() ?? EMPTY_BYTES;
   for (const peer of raft.tracker.peers) {

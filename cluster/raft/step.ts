@@ -106,8 +106,9 @@ function stepLowerTerm(raft: Raft, message: Message): void {
     rejectOutdatedPreVote(raft, message);
   } else if (type === "storage-append-response") {
     if (message.index !== 0) {
-      // The entries may have been overwritten and then restored since, while storage has yet to
-      // write the version in between. A later response will mark them as stable.
+      // Ignore an acknowledgement from an older term: its entries may since have been overwritten
+      // and appended again, with the overwrite still to reach the disk. A later response will mark
+      // them as stable.
       raft.logSink?.info(
         `${hex(raft.id)} [term: ${raft.term}] ignored entry appends from a ` +
           `${describeMessageType(type)} message with lower term [term: ${term}]`,
@@ -139,8 +140,8 @@ function appliedTo(raft: Raft, index: number, size: number): void {
   const { configuration } = raft.tracker;
   if (!configuration.autoLeave || raft.role !== "leader") return;
   if (applied < raft.pendingConfIndex) return;
-  // This proposal is never too large, but it is dropped during a leadership transfer. Then either
-  // the new leader leaves the joint state, or the next applied entry triggers a retry here.
+  // Propose to leave the joint configuration. That is dropped only during a leadership transfer;
+  // then either the new leader proposes it, or the next applied entry triggers a retry here.
   const outcome = proposeEntries(raft, [
     { type: confChangeEntryType(LEAVE_JOINT), data: encodeConfChange(LEAVE_JOINT) },
   ]);

@@ -84,7 +84,10 @@ export class ProgressTracker {
     return jointCommittedIndex(this.#configuration.voters, this.#matchOf);
   }
 
-  /** Returns the highest value that a quorum has acknowledged, for counters other than `match`. */
+  /**
+   * Returns the highest value of a per-voter counter, such as the count of confirmed reads, that a
+   * quorum has reached.
+   */
   quorumOf(acked: AckedIndex): number {
     return jointCommittedIndex(this.#configuration.voters, acked);
   }

@@ -16,7 +16,7 @@ export interface Caller {
   readonly connection?: Duplex | undefined;
 }
 
-/** For each access level of a service, the kinds of caller that may use it. */
+/** For each `callers` setting of an RPC service, the kinds of caller that may use the service. */
 const ADMITTED: Readonly<Record<AllowedCallers, readonly AllowedCallers[]>> = {
   members: ["members"],
   joining: ["members", "joining"],

@@ -51,8 +51,8 @@ export function chooseContacts(
   if (closeNodes === undefined) return { linked, watched: linked };
   if (representatives.size === 1) return { linked, watched: closeNodes };
   if (!isRepresentative || neighbours.length > 0) return { linked, watched: new Set(regulars) };
-  // A node that is alone on its machine represents no other node, so it watches only the
-  // representatives of the nodes that it shares groups with.
+  // A node that is alone on its machine pings only the machines that it shares Raft groups with,
+  // each through that machine's representative node.
   const close = peers.filter(({ nodeId }) => closeNodes.has(nodeId));
   return { linked, watched: new Set(close.map(representativeOf)) };
 }

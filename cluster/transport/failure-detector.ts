@@ -1,10 +1,13 @@
 /**
- * An echo waits in queues on both sides, so its timeout is this multiple of the silence timeout.
+ * The timeout for a peer's echo of this node's timestamps, as a multiple of the silence timeout. It
+ * is longer because an echo waits in queues on both sides.
  */
 const ECHO_FACTOR = 2;
 /** The maximum factor by which the silence timeout is extended. */
 const TIMEOUT_FACTOR_MAX = 8;
-/** The minimum timeout factor while a delay is expected. */
+/**
+ * The silence timeout is multiplied by at least this factor while the peer is expected to be slow.
+ */
 const DELAYED_TIMEOUT_FACTOR = 3;
 /** The timeout factor is halved after this long without a false alarm. */
 const CALM_MS = 60_000;
@@ -49,8 +52,8 @@ export class FailureDetector {
   }
 
   /**
-   * Extends the timeout for any silence that begins before `untilMs`. It extends less than
-   * `beLenient`, because the peer may lead partitions.
+   * Extends the timeout for any silence that begins before `untilMs`, because the peer is expected
+   * to be slow. The extension is moderate, since the peer may lead partitions.
    */
   expectDelay(untilMs: number): void {
     this.#delayedUntilMs = Math.max(this.#delayedUntilMs, untilMs);
@@ -96,8 +99,8 @@ export class FailureDetector {
   }
 
   /**
-   * Returns the time from which to count the silence of a peer that other nodes have begun to
-   * suspect.
+   * Returns the start time to assume for a peer's silence once other nodes suspect it: its last
+   * message, but at most half the base timeout ago.
    */
   doubtedSinceMs(nowMs: number): number {
     return Math.max(this.#heardAtMs, nowMs - this.#silenceMs * DOUBT_SHARE);

@@ -47,7 +47,8 @@ export class FrameQueue {
   /** Large frames that smaller frames may overtake. */
   #passed: SealedBatch[] = [];
   /**
-   * True if small frames have just overtaken the first large frame, which is therefore sent next.
+   * True if the next message must be the oldest large frame, because small frames have just
+   * overtaken it.
    */
   #isPassedDue = false;
   /** Urgent frames, which are sent with the next message. */
@@ -55,8 +56,8 @@ export class FrameQueue {
   #urgentFrames = 0;
   #sealedBytes = 0;
   /**
-   * The number and the bytes of complete frames in the open batch. The writer may also hold the
-   * start of an incomplete frame.
+   * The number of complete frames in the batch being filled; `#openBytes` is their size. The writer
+   * may also hold the start of an incomplete frame.
    */
   #openFrames = 0;
   #openBytes = 0;

@@ -34,12 +34,13 @@ const LATE_MS = 100;
  */
 const PAUSE_WARNING_MS = 1_000;
 /**
- * From this busy share on, a node may soon offload calls, so it needs the busy shares of its peers.
+ * A node that is busy for at least this fraction of the time may soon offload calls, so it needs
+ * its peers' load.
  */
 const BUSY_SHARE_MIN = 0.4;
 /**
- * After being busy for this long, a node connects to all peers to learn their busy shares, even
- * without other traffic.
+ * After being busy for this long, a node connects to all peers to learn their load, even without
+ * other traffic.
  */
 const BUSY_MS_MIN = 5_000;
 
@@ -268,7 +269,8 @@ export class GrpcNodeTransport implements NodeTransport {
   }
 
   /**
-   * Returns the peer for a greeting member, adding it if it is new, or the error that refuses it.
+   * Returns the peer for a member that connects, adding it if it is new, or the error that refuses
+   * it.
    */
   #admit(identity: NodeIdentity): Peer | ClusterError {
     const { nodeId, generation, advertisedAddress } = identity;
@@ -384,7 +386,7 @@ export class GrpcNodeTransport implements NodeTransport {
     for (const listener of [...this.#listeners]) listener(change);
     if (this.#isClosed || (cause !== "silent" && cause !== "refused")) return;
     this.#gossip({ nodeId, kind: "lost", isOwn: true });
-    // The lost node's machine may have a new representative, so reassign the contacts soon.
+    // The lost node may have represented its machine, so soon choose again which peers to monitor.
     this.#hurryTick();
   }
 

@@ -76,7 +76,7 @@ export interface InboundHandler {
   provision(connection: Duplex | undefined, read: () => Promise<Uint8Array>): Promise<Uint8Array>;
 }
 
-/** The address, purpose and greeting of a new connection. */
+/** The address, stream type, handshake message and security of a new connection. */
 export interface DialOptions {
   readonly address: string;
   readonly purpose: LinkPurpose;
@@ -91,8 +91,8 @@ const PATHS: Readonly<Record<LinkPurpose, string>> = {
 };
 const PROVISION_PATH = "/restate.node_ctl_svc.NodeCtlSvc/ProvisionCluster";
 /**
- * Maps error codes to gRPC statuses, for callers that understand only those. Such callers retry
- * after any other error.
+ * Maps error codes to gRPC statuses, for clients that read only the status. Such clients retry
+ * after any error that is not listed.
  */
 const STATUSES: Readonly<Record<string, keyof Grpc["status"]>> = {
   ALREADY_PROVISIONED: "ALREADY_EXISTS",
@@ -133,7 +133,7 @@ export async function loadGrpc(): Promise<Grpc> {
   return grpc;
 }
 
-/** Connects to a node and opens the stream of one purpose. */
+/** Connects to a node and opens one gRPC stream: for Raft messages, RPCs or a snapshot. */
 export function dial(grpc: Grpc, options: DialOptions, events: DialedStreamEvents): NodeStream {
   return new DialedStream(grpc, options, events);
 }
@@ -210,7 +210,7 @@ class DialedStream implements NodeStream {
   #open(answer: GrpcLibrary.Metadata, events: DialedStreamEvents): void {
     if (this.#isEnded) return;
     const [encoded] = answer.get(HELLO_KEY);
-    // A response without a greeting is a refusal, and the status will give the reason.
+    // Response headers without a handshake mean a refusal. The final status will give the reason.
     if (encoded === undefined) return;
     let hello: Hello;
     try {

@@ -13,13 +13,13 @@ import {
 
 /** The identity that a node claims. Both sides send it at the start of every stream. */
 export interface NodeIdentity {
-  /** Empty for tools, which may only make calls. */
+  /** The name of the node's cluster. Empty for CLI tools, which may only open RPC streams. */
   readonly clusterName: string;
   /** 0 while the node does not belong to a cluster yet. */
   readonly clusterFingerprint: bigint;
   /** 0 while the node has no id. */
   readonly nodeId: number;
-  /** Grows with every start of the node. */
+  /** A counter that grows with every start of the node's process. */
   readonly generation: number;
   /** The address at which other nodes reach this node. Empty for tools. */
   readonly advertisedAddress: string;
@@ -31,7 +31,7 @@ export interface Hello {
   /** The node that the sender expects to reach, or 0 for any node. */
   readonly targetNodeId: number;
   readonly protocolVersion: number;
-  /** Oldest version that the sender speaks. */
+  /** The oldest protocol version that the sender supports. */
   readonly protocolVersionMin: number;
 }
 
@@ -87,7 +87,7 @@ export function encodeHello({ identity, targetNodeId, ...versions }: Hello): Uin
   return encode(helloCodec, { ...identity, ...versions, targetNodeId: target });
 }
 
-/** Reads a greeting; throws `WireFormatError`. */
+/** Decodes the greeting that opens a stream. Throws `WireFormatError` if it is malformed. */
 export function decodeHello(source: Uint8Array): Hello {
   const record = decode(helloCodec, source);
   const { protocolVersion, protocolVersionMin, targetNodeId = 0, ...identity } = record;

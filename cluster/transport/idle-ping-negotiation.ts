@@ -32,7 +32,7 @@ export class IdlePingNegotiation {
     return this.#isOwnSideIdle && this.#isPeerIdle;
   }
 
-  /** Records that this node needs regular pings for the next `CALM_PINGS` intervals. */
+  /** Records that this node needs regular pings for the next `CALM_PINGS` ping intervals. */
   need(nowMs: number): void {
     this.#neededUntilMs = nowMs + CALM_PINGS * this.#settings.pingMs;
   }
@@ -49,9 +49,9 @@ export class IdlePingNegotiation {
   }
 
   /**
-   * True if a received ping should be answered while the link is idle. A peer that still pings
-   * regularly has missed that this node needs no pings. Any other peer then need not ping again
-   * soon.
+   * True if a received ping should be answered although the link is idle. If the peer still pings
+   * regularly, the reply tells it again that this node needs no regular pings. Otherwise the reply
+   * saves the peer from pinging again soon.
    */
   isAnswerDue(nowMs: number): boolean {
     return this.isResting && nowMs - this.#pingedAtMs >= this.#settings.pingMs;
@@ -63,7 +63,10 @@ export class IdlePingNegotiation {
     return this.isResting && nowMs - heardAtMs > silenceMsMax;
   }
 
-  /** Records that a ping is being sent, and returns the need to state in it. */
+  /**
+   * Records that a ping is being sent. Returns the `PING_NEEDS` value for that ping, which tells
+   * the peer whether this node needs regular pings.
+   */
   tell(nowMs: number): number {
     this.#pingedAtMs = nowMs;
     const isOwnSideIdle = !this.isNeeded(nowMs);
@@ -74,7 +77,7 @@ export class IdlePingNegotiation {
     return isOwnSideIdle ? PING_NEEDS.rest : PING_NEEDS.pings;
   }
 
-  /** Records the need that the peer stated in a ping. */
+  /** Records whether the peer needs regular pings, as stated in the ping that it just sent. */
   hear(need: number): void {
     this.#change(this.#isOwnSideIdle, need === PING_NEEDS.rest);
   }

@@ -27,8 +27,8 @@ export interface InboundOptions {
   readonly environment: LinkEnvironment;
   readonly services: LocalServices;
   /**
-   * Returns the peer for a greeting member, registering it if necessary, or an error that refuses
-   * it.
+   * Returns the `Peer` for a cluster member that opens a stream, and registers it if it is new.
+   * Returns an error if the member is refused.
    */
   admit(identity: NodeIdentity): Peer | ClusterError;
   onExpected(caller: NodeIdentity): void;
@@ -36,8 +36,8 @@ export interface InboundOptions {
 }
 
 /**
- * The operation that is audited for each kind of stream. A call stream has a generic operation,
- * because services are named only later.
+ * The operation that the audit log records for each kind of node stream. An RPC stream gets a
+ * generic operation, because only its later calls name a service.
  */
 const OPERATIONS: Readonly<Record<LinkPurpose, Operation>> = {
   ...STREAMS,
@@ -139,7 +139,8 @@ export class InboundStreams implements InboundHandler {
     const own = this.#options.environment.identity();
     if (!isMember(identity) || !isMember(own)) return undefined;
     if (identity.nodeId !== own.nodeId) return this.#options.admit(identity);
-    // A node that calls its own address is harmless.
+    // Same node id and generation: this process has connected to its own address, which is
+    // harmless.
     if (identity.generation === own.generation) return undefined;
     return new ClusterError(
       identity.generation < own.generation ? "STALE_GENERATION" : "NODE_MISMATCH",

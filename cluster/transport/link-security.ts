@@ -3,8 +3,8 @@ import type { Duplex } from "node:stream";
 import type { Operation } from "#base/operation";
 
 /**
- * The trust that a connection has earned: as a node, as an operator's tool, or none. A refusal
- * completes the sentence "Node … refuses this caller: …".
+ * The caller's identity as its certificate proves it: a node or an operator's tool. Otherwise the
+ * reason for refusing the caller, worded to follow "Node … refuses this caller: ".
  */
 export type ConnectionTrust = "node" | "tool" | { readonly refusal: string };
 

@@ -18,13 +18,13 @@ interface Registered {
  */
 export class LocalServices {
   readonly #registered = new Map<string, Registered>();
-  /** Observes the requests of tools, for the audit log. */
+  /** Records the requests of operator tools, such as the CLI, in the audit log. */
   witness: ToolCallAuditor | undefined;
   readonly #security: Pick<LinkSecurity, "refusalOf"> | undefined;
 
   /**
-   * Roles are enforced from the first call on. The witness is set later, when the audit log is
-   * open.
+   * Takes `security` here so that roles are enforced from the first call on. The auditor
+   * (`witness`) is set later, when the audit log is open.
    */
   constructor(security?: Pick<LinkSecurity, "refusalOf">) {
     this.#security = security;
@@ -63,7 +63,8 @@ export class LocalServices {
     const run = () => handler(payload, caller.nodeId, call);
     if (operation.callers === "members") return run();
     const request = readToolRequest(operation, payload);
-    // A member only forwards requests that its admin API has already audited.
+    // Do not audit requests from cluster members: they only forward requests that their admin API
+    // has already audited.
     const isOfTool = operation.callers === "tools" && caller.kind !== "members";
     if (!isOfTool || this.witness === undefined) return run();
     return this.witness.carryOut({ operation, connection, request }, run);
@@ -77,7 +78,8 @@ export class LocalServices {
     if (caller.kind === "members") return undefined;
     const reason = this.#security?.refusalOf(operation, caller.connection);
     if (reason === undefined) return undefined;
-    // Any role may send a dry run, because every CLI command uses it to find a cluster member.
+    // Any role may send a dry run of `cluster.provision`, because every CLI command uses it to find
+    // a cluster member.
     const isProbe =
       operation.name === "cluster.provision" &&
       readToolRequest(operation, payload)["isDryRun"] === true;

@@ -90,8 +90,8 @@ export async function handleProvisionCluster(
   const ofPartitions = copiesOf(request.ofPartitions);
   let copies = copiesOf(request.ofLogs);
   if (ofPartitions !== undefined) {
-    // In Restate, the partition replication never lowers the log replication, so use the larger
-    // value.
+    // Restate configures replication separately for partitions and logs, and the first never lowers
+    // the second. Stet has one setting, so use the larger value.
     const ofLogs = copies ?? (await ask({ isDryRun: true }));
     copies = {
       nodeCopies: Math.max(ofLogs.nodeCopies, ofPartitions.nodeCopies),

@@ -3,13 +3,14 @@ export interface PeerAddress {
   /** `host:port`, optionally prefixed with `http://`. */
   readonly address: string;
   /**
-   * The lowest generation that is accepted for the node, or 0 if unknown. An address with an
-   * unknown generation replaces the address from a greeting only if the peer is down.
+   * The lowest generation (restart counter) that is accepted for the node, or 0 if unknown. If it
+   * is 0, `address` replaces the address that the peer itself announced only while the peer is
+   * down.
    */
   readonly generation: number;
   /**
-   * The name of the first node on the peer's machine. Absent if the peer is alone there, or if
-   * unknown.
+   * Identifies the peer's host machine, by the name of the first node on it. Absent if the peer is
+   * the only node there, or if unknown.
    */
   readonly machine?: string | undefined;
 }

@@ -16,7 +16,10 @@ import type { ToolCallAuditor } from "./tool-call-auditor.ts";
 export interface NodeTransportSettings {
   /** Milliseconds between pings; default 300. */
   readonly pingMs: number;
-  /** Milliseconds between pings while neither node needs the other; default 10,000. */
+  /**
+   * Milliseconds between pings on an idle link, where neither node needs fast failure detection;
+   * default 10,000.
+   */
   readonly restPingMs: number;
   /** Milliseconds without use after which a connection may close; default 60,000. */
   readonly idleMs: number;
@@ -51,7 +54,10 @@ export interface NodeTransportOptions {
   readonly settings?: Partial<NodeTransportSettings>;
   /** Protects connections; without it, they are plain text. */
   readonly security?: LinkSecurity | undefined;
-  /** The name of the first node on this machine. Absent if this node is alone there. */
+  /**
+   * Identifies this host machine, by the name of the first node on it. Absent if this is the only
+   * node there.
+   */
   readonly machine?: string | undefined;
   /**
    * Returns the fraction of time in which this node is busy, which pings report to peers. Defaults
@@ -97,8 +103,8 @@ export interface NodeTransport
   /** Accepts a connection to this node's port that begins with the HTTP/2 preface. */
   accept(socket: Duplex): void;
   /**
-   * Sets the witness that audits the requests of tools. Absent in transports that tools cannot
-   * reach.
+   * Sets the auditor that records the requests of operator tools. Absent in transports that tools
+   * cannot reach.
    */
   watchTools?(witness: ToolCallAuditor): void;
   /** Ends all connections; pending calls fail with `CLUSTER_CLOSED`. */

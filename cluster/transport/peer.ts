@@ -18,7 +18,9 @@ import { PING_NEEDS, type Ping, readRaftBatch, writePing, writeRaftMessage } fro
  * alarm.
  */
 const SLOW_MS_MAX = 2_500;
-/** Messages with entries are dropped while this many bytes are queued for the peer. */
+/**
+ * Raft messages that carry log entries are dropped while this many bytes are queued for the peer.
+ */
 const CROWDED_BYTES = 8 * 1024 * 1024;
 /** A call pending for less than this fraction of the ping interval does not trigger pings. */
 const PROMPT_SHARE = 0.5;
@@ -26,7 +28,10 @@ const PROMPT_SHARE = 0.5;
 const CROWDED_START_MS = 10_000;
 /** After a long pause, a node needs up to this long to work off its backlog and connect again. */
 const THAW_MS = 10_000;
-/** A peer this busy so soon after its return is catching up, in long event loop turns. */
+/**
+ * A peer that reports at least `busyShare` within `withinMs` of coming back up is catching up on
+ * its backlog, so its pings may be late.
+ */
 const CATCHING_UP = { busyShare: 0.9, withinMs: 60_000 };
 
 /** Message types that maintain or elect a leader. Like pings, they overtake queued entries. */
@@ -65,7 +70,10 @@ export class Peer {
   readonly #dialer: PeerDialer;
   readonly #detector: FailureDetector;
   readonly #rest: IdlePingNegotiation;
-  /** The time from which silence counts, if regular pings resume before the next tick. */
+  /**
+   * The time from which the failure detector measures the peer's silence, if the idle link resumes
+   * regular pings before the next tick.
+   */
   #awaitedSinceMs: number | undefined;
   readonly #raft: FrameQueue;
   readonly #calls: CallClient;
@@ -81,7 +89,10 @@ export class Peer {
   #isAssumed = false;
   #isLinked = true;
   #isWatched = true;
-  /** True if more than pings was exchanged since the last tick. `#usedAtMs` is the last use. */
+  /**
+   * True if anything other than pings was exchanged with the peer since the last tick. `#usedAtMs`
+   * is the time of the last such traffic.
+   */
   #isInUse = true;
   #usedAtMs = 0;
   #machine: string | undefined;
@@ -144,7 +155,10 @@ export class Peer {
     return this.#state === "down";
   }
 
-  /** True while there was no reason to connect. */
+  /**
+   * True while the peer is assumed to be alive and has no connection, because nothing needs to be
+   * sent to it.
+   */
   get #isUnused(): boolean {
     return this.#isAssumed && this.#dialer.isUnused;
   }
@@ -191,8 +205,9 @@ export class Peer {
   }
 
   send(group: number, message: Message): void {
-    // Drop new entries when the queue is crowded, or large entries of many groups would evict each
-    // other forever. The queued entries are sent first, and Raft resends the dropped entries.
+    // Drop messages with log entries while the send queue is long. Otherwise large entries of many
+    // Raft groups would evict each other forever. Raft resends the dropped entries after the queued
+    // ones are sent.
     const isCrowdedOut = message.entries.length > 0 && this.#raft.queuedBytes >= CROWDED_BYTES;
     if (this.#state === "down" || isCrowdedOut) {
       this.#dropped++;
@@ -291,7 +306,8 @@ export class Peer {
     const nowMs = this.#nowMs();
     const { settings } = this.#environment;
     this.#detector.discountPause(pauseMs);
-    // The peer has probably declared this node down, and needs time to reconnect.
+    // If this node was paused for longer than the silence timeout, the peer has probably declared
+    // it down, and needs time to reconnect.
     if (pauseMs > settings.silenceMs) this.#detector.expectDelay(nowMs + THAW_MS);
     // A large message is arriving and delays pings and echoes, but the peer is healthy.
     const bytesRead = this.#inboundRaft?.bytesRead() ?? 0;
@@ -331,8 +347,8 @@ export class Peer {
   }
 
   /**
-   * Sends the peer a report about another node. A peer that is pinged rarely gets only first-hand
-   * reports of silence, which it would otherwise miss.
+   * Gossips to the peer that another node seems to have failed. On an idle link, only silence that
+   * this node has observed itself is reported, since the peer would otherwise miss it.
    */
   tell(report: PeerFailureReport): void {
     const isMissed = report.isOwn && report.kind === "silent";
@@ -350,8 +366,8 @@ export class Peer {
   }
 
   /**
-   * Handles a report that the peer is down. An unused peer is marked down and dialed. For a peer in
-   * use, this node relies on its own detector.
+   * Handles gossip that the peer is down. If the peer has no connection because it is unused, marks
+   * it down and dials it. Otherwise this node relies on its own failure detector.
    */
   doubt(): void {
     if (!this.#isUnused) return;
@@ -523,7 +539,8 @@ export class Peer {
     const wasResting = this.#rest.isResting;
     this.#rest.hear(need);
     if (this.#isUnused && need !== PING_NEEDS.rest) this.start();
-    // A peer that resumes regular pings has started its timeout, so reply immediately.
+    // A peer that resumes regular pings has started its failure timeout for this node, so reply
+    // immediately.
     const isAwaited = wasResting && !this.#rest.isResting;
     const isAnswered = isAwaited || this.#rest.isAnswerDue(nowMs);
     if (isAnswered && this.#dialer.isOpen) this.#sendPing(nowMs);

@@ -35,7 +35,10 @@ export interface Ping {
   readonly sentAtUs: number;
   /** The `sentAtUs` of the last ping that the sender received from this peer, or 0. */
   readonly echoedUs: number;
-  /** The time since the sender received the echoed ping. */
+  /**
+   * Microseconds between receiving the echoed ping and sending this one. The round-trip time
+   * excludes them.
+   */
   readonly heldUs: number;
   /** The fraction of time in which the sender is busy, in thousandths. Older versions send 0. */
   readonly busyPermille: number;

@@ -66,7 +66,8 @@ export class RelayRoutes {
   /** Updates the routes after a direct connection has gone up or down. */
   note({ nodeId, isAlive }: PeerChange): void {
     this.#nodes.add(nodeId);
-    // Do not call `onChange`, because listeners are notified of the direct connection anyway.
+    // A direct connection replaces the relay route. Do not call `onChange`, because listeners are
+    // notified of the direct connection anyway.
     if (isAlive) this.#routes.delete(nodeId);
     for (const [target, { relayNode }] of this.#routes) {
       if (relayNode === nodeId && !isAlive) this.#drop(target, "silent");

@@ -35,7 +35,8 @@ export async function sendRelayedSnapshot(
       }
     }
   } catch (error) {
-    // This has no effect if the receiver has already aborted the snapshot.
+    // Notify the receiver of the failure. This has no effect if it has already aborted the
+    // snapshot.
     await send({ kind: "failed", error: error as Error }, IDLE_MS).catch(() => undefined);
     throw error;
   }

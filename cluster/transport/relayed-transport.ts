@@ -19,7 +19,10 @@ import { RelayedSnapshots, sendRelayedSnapshot } from "./relayed-snapshots.ts";
 import type { SnapshotHandler, SnapshotTarget } from "./snapshot-transport.ts";
 import type { ToolCallAuditor } from "./tool-call-auditor.ts";
 
-/** These services are reachable only through relayed calls. */
+/**
+ * Names of the services for relayed pings, Raft messages and snapshots. They are reachable only
+ * through a relay.
+ */
 const PING_SERVICE = "relayed.ping";
 const RAFT_SERVICE = "relayed.raft";
 const SNAPSHOT_SERVICE = "relayed.snapshot";
@@ -28,8 +31,8 @@ const SNAPSHOT_SERVICE = "relayed.snapshot";
 const PING_TIMEOUT_MS = 1_200;
 const RAFT_TIMEOUT_MS = 5_000;
 /**
- * The maximum bytes of queued Raft messages per node. From `CROWDED_BYTES` on, messages with
- * entries are dropped.
+ * The maximum bytes of queued Raft messages per node. Messages with log entries are dropped
+ * earlier, once `CROWDED_BYTES` are queued.
  */
 const RAFT_QUEUE_BYTES_MAX = 64 * 1024 * 1024;
 const CROWDED_BYTES = 8 * 1024 * 1024;

@@ -9,7 +9,10 @@ import type { SnapshotHandler } from "./snapshot-transport.ts";
 
 /** The stream is paused while this many chunks wait for the handler. */
 const WAITING_CHUNKS_MAX = 4;
-/** The number of `working` frames that are sent per idle timeout while the handler runs. */
+/**
+ * The number of keep-alive (`working`) frames that are sent per idle timeout while the snapshot
+ * handler runs.
+ */
 const WORKING_PER_IDLE_TIME = 4;
 
 export interface SnapshotReceiverOptions {

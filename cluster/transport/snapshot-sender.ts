@@ -79,7 +79,8 @@ export class SnapshotSender {
         }
       }
     } catch (error) {
-      // Do not await this, because the chunk source may be the part that hangs.
+      // Close the chunk iterator without awaiting it, because the iterator may be the part that
+      // hangs.
       iterator.return?.().catch(() => undefined);
       throw error;
     }

@@ -93,8 +93,8 @@ export async function runProgram(
 function expand(program: Command, words: readonly string[]): string[] {
   try {
     const expanded = expandAbbreviations(program, escapeNegatedWords(words));
-    // Expansion has moved flags that preceded a command behind it, so a leading flag means that the
-    // command is missing.
+    // `expandAbbreviations` moves a command's flags behind the command. If such a flag still comes
+    // first, the user has left out the command.
     const [first = ""] = expanded;
     const owner = ownerOf(first, program);
     if (owner !== undefined) program.error(`error: name the command first: ${owner} ${first} …`);

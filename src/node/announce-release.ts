@@ -31,7 +31,8 @@ export type AnnouncingParts = NodeParts & { audit: NodeAudit; events: NodeEventF
  */
 export async function announceRelease(parts: AnnouncingParts, release: Release, index: number) {
   const change = assertPresent(release.history[index], "the release has this change");
-  // Include the time, since a restored cluster may make a different change at this index.
+  // Include the time in the name, since a restored cluster may make a different change at the same
+  // index of the release's history.
   const name = `${releaseNameOf(release)}/${index}@${change.atMs}`;
   // An operator's change already has the audit entry of its request.
   if (change.by === "stet" && parts.audit.log.isOn) await record(parts, release, change, name);

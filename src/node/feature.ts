@@ -68,7 +68,10 @@ type RouteServices<Each> = (
 
 /** Opens features in order. The compiler checks that each one comes after those that it needs. */
 export class Features<Parts extends object> {
-  /** The parts of the node, every feature by its name, and the services of all their routes. */
+  /**
+   * Resolves once all features are open, with the node's parts, every feature by its name, and the
+   * services that their admin routes need.
+   */
   readonly opened: Promise<Parts>;
   readonly #onOpen: (feature: Feature) => void;
 

@@ -1,7 +1,8 @@
 /**
- * Finds data that an earlier package stored under its own defaults, although the user had
- * configured another location. The user's setting now takes precedence, and the node must not start
- * empty because of that.
+ * Finds a node's data after an upgrade of its package (such as the image or Helm chart). Older
+ * packages stored data in their default location even if the user had configured another. The
+ * user's setting takes precedence in newer packages, and the node must not start empty because of
+ * that.
  */
 import { join } from "node:path";
 import { ClusterError } from "#base/cluster-error";
@@ -20,14 +21,15 @@ type DataLocation = StetConfiguration["node"];
 /** The configuration with which a node opens its data. */
 export interface LocatedConfiguration extends LoadedConfiguration {
   /**
-   * Describes how the settings in use differ from the user's, if the node stays in a former
-   * location.
+   * Set if the node keeps using the data location of an older package: describes how the settings
+   * in use differ from the user's.
    */
   readonly former?: string;
 }
 
 /**
- * The first format whose versions give the user's settings precedence over the package's defaults.
+ * Since this data format version, the user's settings take precedence over the defaults of a
+ * package such as the Helm chart.
  */
 const FIRST_WITH_PRESETS = 5;
 

@@ -7,7 +7,7 @@ import type { NodeOptions } from "./options.ts";
 import { linkSecurity } from "./ports/port-tls.ts";
 import { clusterTiming } from "./settings.ts";
 
-/** The cluster's options that the rest of the node supplies. */
+/** The cluster options that come from other components of the node. */
 export type ClusterParts = Pick<
   ClusterOptions,
   | "advertisedAddress"
@@ -72,7 +72,8 @@ function openCluster(options: NodeOptions, parts: ClusterParts): Promise<Cluster
     ...(signal === undefined ? {} : { signal }),
     recoverMetadata: lostNodes.length === 0 ? undefined : { lostNodes },
     engine: (directory) => {
-      // The directory is locked by now. An interrupted restore may have left these files.
+      // Remove any temporary files of an interrupted restore. That is safe here, since the data
+      // directory is locked by now.
       world.scratch?.remove(scratchFolderOf(configuration));
       return world.openEngine(directory, {
         onFailure: parts.onFatal,

@@ -176,7 +176,8 @@ class StetNode {
     this.#certificateService = createCertificateService(options);
     this.#ports = world.openPorts({
       admit: async (node, connection) => {
-        // The node does not know the revoked certificates yet.
+        // Admit no new node during the start, since this node has not loaded the revoked
+        // certificates yet.
         if (!this.#audit) throw new ServerError("NOT_PROVISIONED", "The node is starting");
         const admit = () => this.#certificateService.admit(node);
         return await recordJoin(this.#audit.log, { node, connection }, admit);

@@ -30,8 +30,8 @@ export interface NodeOptions {
    */
   readonly wantsProtection?: boolean;
   /**
-   * Nodes that are permanently lost, along with the metadata's majority. This node then continues
-   * alone.
+   * For disaster recovery: the ids of permanently lost nodes, without which the metadata has no
+   * quorum. This node then continues alone.
    */
   readonly lostNodes?: readonly number[];
   /** Aborts a start that is waiting for a cluster. */
@@ -45,7 +45,9 @@ export interface NodeOptions {
   readonly tracer?: Tracer | undefined;
 }
 
-/** The options for those parts of a node that cache decrypted contents. */
+/**
+ * Node options plus the caches of decrypted user data, for the components that keep such a cache.
+ */
 export interface CachingOptions extends NodeOptions {
   readonly caches: ContentCaches;
 }

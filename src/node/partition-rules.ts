@@ -52,7 +52,8 @@ export function declaredRules(
 }
 
 /**
- * Returns the rule `waits`, which has the fixed limits of handlers.
+ * Returns the partition rule that turns on the feature `waits`. It lists the limits of handlers
+ * whose limit path does not depend on the call.
  *
  * @param released the services that run although the cluster is paused
  */
@@ -84,7 +85,8 @@ export function objectRules(
 }
 
 /**
- * Returns the first invalid field of flow metadata. Earlier versions registered it without checks.
+ * Returns the first invalid flow-control field in the services' metadata. Earlier versions
+ * registered such fields without validation.
  */
 export function ignoredMetadata(schema: SchemaSnapshot): readonly { readonly detail: string }[] {
   const problems = schema.latestRevisions().flatMap(({ service }) => findFlowProblems(service));
@@ -101,7 +103,8 @@ export function unknownMetadata(schema: SchemaSnapshot): readonly ConditionFindi
 }
 
 /**
- * Returns findings for the units and limits that appear only in the rules, or only in the metadata.
+ * Returns health findings for the limits and cost units that appear only in the flow-control rules,
+ * or only in the services' metadata.
  */
 export function unmatchedLimits(
   document: RuleDocument,
@@ -112,7 +115,9 @@ export function unmatchedLimits(
   return byService(unmatched.map(({ services: [service], text }) => ({ service, text })));
 }
 
-/** Returns a finding for each service whose templates do not match its contract. */
+/**
+ * Returns a health finding for each service whose flow-control templates do not match its contract.
+ */
 export function unmatchedTemplates(schema: SchemaSnapshot): readonly ConditionFinding[] {
   const { contracts } = schema;
   if (contracts === undefined) return [];
@@ -125,8 +130,8 @@ export function unmatchedTemplates(schema: SchemaSnapshot): readonly ConditionFi
 }
 
 /**
- * Groups texts into one finding for each service, and one for those without a service. Each quotes
- * its first text.
+ * Groups messages into one health finding for each service, and one for the messages without a
+ * service. Each finding quotes its first message and counts the rest.
  */
 function byService(
   found: readonly { readonly service: string | undefined; readonly text: string }[],
@@ -142,7 +147,8 @@ function byService(
 function limitOf(rule: FlowRule, { format, nowMs }: RuleContext): LimitRule | undefined {
   const { pattern, concurrency, flow, disabled } = rule;
   if (disabled || (concurrency === undefined && flow === undefined)) return undefined;
-  // A node may receive a rule before it learns of the format that allowed the rule.
+  // Use the old form only for a plain concurrency rule. Other rules need the new form even if this
+  // node has not yet learned of the data format that allows them.
   if (flow === undefined && concurrency !== undefined && !allows(format, "flow-control")) {
     return { kind: "limit", pattern, concurrency };
   }

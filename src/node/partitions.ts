@@ -30,8 +30,8 @@ export interface NodePartitionsOptions {
 }
 
 /**
- * The partitions of a node, and what they depend on: the registry, the keys, and the cluster's
- * pause.
+ * The partitions of a node, and what they depend on: the service registry, the keys, and the state
+ * of a cluster-wide pause.
  *
  * The cluster requests state machines while it is still starting, so each part is created on first
  * use.
@@ -46,7 +46,10 @@ export class NodePartitions {
   #registry: SchemaRegistry | undefined;
   #openingKeys: Promise<ClusterKeys | undefined> | undefined;
   #keys: ClusterKeys | undefined;
-  /** Nothing writes a secret before the cluster has started. */
+  /**
+   * Encrypts the secrets in metadata documents. It needs `#cluster`, which is safe because nothing
+   * writes a secret before the cluster has started.
+   */
   readonly #secrets = new SecretEncryptor({
     cipher: () => this.#keys?.encryption.secrets,
     format: () => assertPresent(this.#cluster, "the cluster has started").format,
@@ -122,15 +125,15 @@ export class NodePartitions {
         const host = this.#hostOf(started);
         return host.createStateMachine(partitionId, log, { replicaId: log.replicaId });
       },
-      // Without a host, this process has stored nothing. Older data is recognized by its replica
-      // id.
+      // Without a partition host, this process has stored nothing to remove. Data from an earlier
+      // process is recognized as stale by its replica id.
       dropStateMachine: async (partitionId) => this.#host?.removeStateMachine(partitionId),
     };
   }
 
   /**
-   * Returns the parts, and creates them if no replica has done so. Call it once the cluster has
-   * started.
+   * Returns the partition host, the registry and the keys, and creates them if opening a replica
+   * has not done so. Call it once the cluster has started.
    */
   async join(cluster: Cluster) {
     this.#cluster = cluster;
@@ -143,7 +146,10 @@ export class NodePartitions {
     return { host, admission: this.#admission, registry, keys, signingKeys, secrets };
   }
 
-  /** Closes the registry, the keys and the pause. Close the partitions first. */
+  /**
+   * Stops watching the registry, the keys and the cluster's pause state. Close the partitions
+   * first.
+   */
   close(): void {
     this.#pause?.close();
     this.#registry?.close();

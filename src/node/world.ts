@@ -40,7 +40,7 @@ export interface NodeWorld {
   readonly kafka?: KafkaEnvironment;
   /**
    * Opens the folder that records which invocation's message crashed the process. Returns undefined
-   * in a world where no message can.
+   * in an environment where a message cannot crash it.
    */
   openSuspects(folder: string): CrashSuspects | undefined;
   /** Creates the transport to a deployment. */

@@ -6,15 +6,17 @@
 import { setFlagsFromString } from "node:v8";
 
 const FLAGS: readonly (readonly [usual: string, tuned: string])[] = [
-  // A call passes through hundreds of small functions, and costs up to 10 % less with more
-  // inlining.
+  // Inline more: a call passes through hundreds of small functions, and this saves up to 10 % of
+  // its cost.
   ["--max-inlined-bytecode-size=460", "--max-inlined-bytecode-size=920"],
   ["--max-inlined-bytecode-size-cumulative=920", "--max-inlined-bytecode-size-cumulative=1840"],
   // By default, V8 collects a small heap every 15 MB, and lets a large heap grow fourfold.
   ["--heap-growing-percent=0", "--heap-growing-percent=100"],
-  // Few young objects survive, so further threads would mostly wait for each other.
+  // Collect the young generation on one thread. Few objects survive, so more threads would mostly
+  // wait for each other.
   ["--parallel-scavenge", "--no-parallel-scavenge"],
-  // After one burst, V8 would treat the objects of all later calls as long-lived.
+  // Disable pretenuring. After one burst of load, V8 would treat the objects of all later calls as
+  // long-lived.
   ["--allocation-site-pretenuring", "--no-allocation-site-pretenuring"],
 ];
 

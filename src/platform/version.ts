@@ -16,7 +16,10 @@ export const REVISION: string = readRevision();
 /** The version and revision, for display. */
 export const BUILD: string = REVISION === "" ? VERSION : `${VERSION} (${REVISION})`;
 
-/** `make build` writes the file beside the bundle. */
+/**
+ * Reads the commit from the `revision` file that `make build` writes beside the bundle. Returns ""
+ * without that file.
+ */
 function readRevision(): string {
   try {
     return readFileSync(new URL("./revision", import.meta.url), "utf8").trim();

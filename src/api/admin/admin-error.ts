@@ -71,8 +71,7 @@ export function invalidField(
 }
 
 /**
- * Creates the error for deleting a deployment without `force`, a mode that the API names but does
- * not define.
+ * Creates the error for deleting a deployment without `force`. Graceful deletion is not supported.
  */
 export function unforcedDeletion(): AdminError {
   return new AdminError(

@@ -69,7 +69,10 @@ export interface QueryReply {
   readonly release?: (chunk: Uint8Array) => void;
 }
 
-/** The client of a query. Routes provide the signal, and `servicesFor` adds the other fields. */
+/**
+ * The client that runs a SQL query. Routes provide the abort signal, and `servicesFor` adds the
+ * other fields.
+ */
 export interface QueryClient {
   /** Identifies the client, so that query slots are shared evenly between clients. */
   readonly client?: string;
@@ -106,7 +109,8 @@ export interface QueryRunner {
 export type SendCall = (
   call: NamedCall,
   /**
-   * The secret that authenticated the sender, and the sender's limits. `servicesFor` fills this in.
+   * The secret that authenticated the sender, and the access restrictions of its token.
+   * `servicesFor` fills this in.
    */
   sender?: Pick<Identity, "secret" | "limits">,
 ) => Promise<{ readonly invocationId: InvocationId; readonly isNew: boolean }>;
@@ -143,7 +147,10 @@ export type AllAdminServices = AdminServices &
     readonly audit?: Audit | undefined;
   };
 
-/** The services that all routes may use. A feature declares its own with `routeWith`. */
+/**
+ * The dependencies that all admin routes may use. A feature declares additional dependencies with
+ * `routeWith`.
+ */
 export interface AdminServices {
   readonly registry: SchemaRegistry;
   readonly rules: RuleRegistry;

@@ -55,8 +55,8 @@ export type AdminOptions = Omit<
     /** Waits before discovery retries a deployment that is not reachable yet. */
     readonly pause?: AllAdminServices["pause"];
     /**
-     * Finds the deployments that calls still need. Without it, removed deployments are kept
-     * forever.
+     * Finds the deployments that unfinished invocations still need. Without it, the registry keeps
+     * removed deployments forever.
      */
     readonly callInventory?: CallInventory;
     /** The maximum number of concurrent requests. Further requests get status 429. */
@@ -99,7 +99,8 @@ export function createAdmin(options: AdminOptions): Admin {
   const outlook = new OutlookService(registry.view());
   const unfollow = registry.onChange((snapshot) => {
     outlook.noteRegistry(snapshot, options.clock.nowMs());
-    // Refresh live lists, because they mark invocations whose deployment is gone.
+    // Refresh the long-polled invocation lists, because they flag invocations whose deployment was
+    // removed.
     live.noteChange();
   });
   options.caches.onDrop(() => live.forget());

@@ -11,14 +11,16 @@ const LARGE_BODY_BYTES_MAX = 32 * 1024 * 1024;
 const VALUES_MAX = 10_000;
 const LIST_VALUES_MAX = 250_000;
 
-/** The sizes that a route can declare. */
+/** The request body limits (bytes and number of JSON values) from which a route chooses. */
 export const BODY_SIZES = {
   small: { bytesMax: REQUEST_BYTES_MAX, valuesMax: VALUES_MAX },
   /** For a simple body with long strings, such as SQL, or for bytes that the node only forwards. */
   text: { bytesMax: LARGE_BODY_BYTES_MAX, valuesMax: VALUES_MAX },
   /** For a body with many ids, rules, headers or options. */
   lists: { bytesMax: LARGE_BODY_BYTES_MAX, valuesMax: LIST_VALUES_MAX },
-  /** For inputs, results, state and documents, which may have any shape. */
+  /**
+   * Body limits for inputs, results, state and documents, which may hold any number of JSON values.
+   */
   payloads: { bytesMax: LARGE_BODY_BYTES_MAX, valuesMax: Number.POSITIVE_INFINITY },
 } as const;
 
@@ -34,7 +36,11 @@ export const CHANGES_HELD_BYTES_MAX = 512 * 1024 * 1024;
 /** Closes the connection, which cannot be reused while the rest of the body may be unread. */
 const CLOSE = { connection: "close" };
 
-/** @param most the limit as text, such as `65536 bytes` */
+/**
+ * Creates the error for a request body that exceeds its limit.
+ *
+ * @param most the limit as text, such as `65536 bytes`
+ */
 export function tooLarge(most: string): AdminError {
   const text = `length limit exceeded: the body of this request may have at most ${most}`;
   return new AdminError("PAYLOAD_TOO_LARGE", text, { form: "text", headers: CLOSE });

@@ -26,7 +26,10 @@ import type { RouteRequest } from "./route.ts";
 
 export type RequestCaller = Pick<RouteRequest<unknown, unknown>, "identity" | "signal">;
 
-/** A need for a handler's code, before it is resolved to a deployment. */
+/**
+ * Calls, schedules or subscriptions that target one handler, before the deployment that will serve
+ * them is determined.
+ */
 interface Demand extends Pick<CodeNeed, "kind" | "service" | "handler" | "count" | "example"> {
   /**
    * The deployment on which the call has recorded steps, or on which its first attempt is running.
@@ -48,7 +51,8 @@ export function deploymentOfCall(
 }
 
 /**
- * Reports the needs for each deployment's code, and the resulting state of each deployment.
+ * Reports the calls, schedules and subscriptions that still need each deployment, and the resulting
+ * state of each deployment.
  *
  * @param ids if given, only these calls count, and no schedules or subscriptions
  */
@@ -131,10 +135,11 @@ async function findSources(
       add({ kind: "schedule", service, handler, example: definition.name });
     }
   }
-  // Tokens with limits do not see subscriptions.
+  // Tokens with access restrictions may not see subscriptions.
   for (const { id, sink } of identity.limits === undefined ? await subscriptions.list() : []) {
     const target = parseSink(sink);
-    // Skip subscriptions with the handler `*`, because each record selects its handler.
+    // Skip subscriptions with the handler `*`, because each ingested record selects its own
+    // handler.
     if (target.handler !== ANY_NAME) add({ kind: "subscription", ...target, example: id });
   }
   return [...found.values()];

@@ -7,8 +7,8 @@ import { type RuleServices, requireRulesApplied } from "./routes/rules.ts";
  * Waits until the partitions apply these services' `stet.concurrency`, `stet.rate`,
  * `stet.expires-after` and `stet.index`, so that the settings hold for the first calls too.
  *
- * @param before the registry before the change. An expiry that the change has removed must have
- *   stopped too.
+ * @param before the registry before the change, so that the removal of an expiry setting is awaited
+ *   too
  * @throws ServerError `PARTITION_UNAVAILABLE`
  */
 export async function awaitDeclaredLimits(
@@ -22,16 +22,16 @@ export async function awaitDeclaredLimits(
     .filter(({ name }) => names.has(name));
   const tendsObjects = [...declaring, ...earlier].some((service) => {
     const { expiresAfterMs, fields } = objectSettingsOf(service);
-    // Wait for `never` too: the request may be a retry, whose first attempt has already removed the
-    // expiry.
+    // Also wait if `expires_after` is `never`: the request may be a retry, whose first attempt has
+    // already removed the expiry from the registry.
     return expiresAfterMs || fields.length > 0 || service.options.expires_after !== undefined;
   });
   if (tendsObjects || impliedRules(declaring).length > 0) await requireRulesApplied(awaitLimits);
 }
 
 /**
- * Waits until the partitions apply any expiry that has changed or ended since `before`. Until then,
- * they may remove state that the change is meant to keep.
+ * Waits until the partitions apply any object expiry setting that was changed or removed since
+ * `before`. Until then, they may delete state that the change is meant to keep.
  *
  * @throws ServerError `PARTITION_UNAVAILABLE`
  */

@@ -91,8 +91,8 @@ function releaseOf(
   { document }: SchemaSnapshot,
 ): ReleaseSummary | undefined {
   const release = currentReleaseOf(document, deployment);
-  // The registry forgets old releases, but `isHeld` still records that the deployment takes no
-  // calls.
+  // The registry drops old gradual releases. `isHeld` still records that the deployment takes no
+  // calls, so report it as rolled back.
   if (release === undefined) return deployment.isHeld && { state: "rolled-back", percent: 0 };
   const { state, percent } = lastChangeOf(release);
   return { state, percent };

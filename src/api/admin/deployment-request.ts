@@ -72,7 +72,8 @@ export function connectionOf(
   if (address.startsWith("arn:")) {
     if (typeof useHttp11 === "boolean" && typeof arn !== "string")
       throw otherType("lambda", "http");
-    // As in Restate, a role belongs to its function's ARN, so a new ARN does not inherit the role.
+    // As in Restate, the IAM role to assume belongs to one Lambda ARN, so a new ARN does not
+    // inherit the role.
     const kept = typeof arn === "string" ? undefined : present?.lambda?.assumeRoleArn;
     const assumeRoleArn = typeof role === "string" ? roleOf(role) : kept;
     return { uri: address, httpVersion: "http1", additionalHeaders, lambda: { assumeRoleArn } };

@@ -85,11 +85,12 @@ const DELAY_MS_MAX = 1_000;
  * The time for which discovery retries after each kind of failure, counted from its first request.
  */
 const RETRY_TIMEOUT_MS: Readonly<Record<DiscoveryFailureKind, number>> = {
-  // Long enough for a process that was started together with the registration.
+  // The retry period is long enough for a process that was started together with the registration
+  // to open its port.
   refused: 2_000,
-  // Long enough for a new host name to resolve.
+  // The retry period is long enough for a new host name to resolve.
   absent: 10_000,
-  // Long enough for a machine or a container to start.
+  // The retry period is long enough for a machine or a container to start.
   unavailable: 60_000,
   failing: 1_500,
   final: 0,

@@ -1,4 +1,7 @@
-/** Counts how many objects an expiry would remove, and when. It changes nothing. */
+/**
+ * Forecasts how many virtual objects an idle expiry setting would delete, and when. It changes
+ * nothing.
+ */
 
 import { formatDuration } from "#base/duration";
 import { decodeJson } from "#base/json-bytes";
@@ -88,8 +91,9 @@ export async function forecastChange(
 }
 
 /**
- * Applies a change of deployments, or its dry run, with a forecast of the objects that it makes
- * expire sooner. It counts them before the change, because the change starts their removal.
+ * Applies a change of deployments, or its dry run, and forecasts the virtual objects that will
+ * expire sooner because of it. The objects are counted before the change, because the change starts
+ * their deletion.
  */
 export async function changeWithForecast<Outcome extends { readonly snapshot: SchemaSnapshot }>(
   services: Services & Pick<AdminServices, "registry">,
@@ -97,8 +101,8 @@ export async function changeWithForecast<Outcome extends { readonly snapshot: Sc
   change: (isDryRun: boolean) => Promise<Outcome>,
 ): Promise<Outcome & { readonly expiry?: readonly ExpiryForecast[] | undefined }> {
   const before = services.registry.view();
-  // A service's first expiry removes nothing immediately, so only services that already have an
-  // expiry need a forecast.
+  // Setting an object expiry for the first time deletes nothing immediately, so only services that
+  // already have an expiry need a forecast.
   const mayRemove = names.some((name) => expiryMsOf(before, name) !== undefined);
   if (!isDryRun && !mayRemove) return change(false);
   const planned = await change(true);

@@ -16,8 +16,8 @@ export function isCrossSiteChange({ method, headers }: BrowserRequest): boolean 
   const site = headers["sec-fetch-site"];
   if (site !== undefined) return site === "cross-site";
   // Without TLS, browsers send `sec-fetch-site` only to localhost, so check the origin instead.
-  // Other methods than POST, and JSON bodies, need a CORS preflight, which this server never
-  // approves.
+  // Only a POST that is not JSON needs this check: other writes need a CORS preflight, which this
+  // server never approves.
   if (headers.origin === undefined || method !== "POST" || isJson(headers["content-type"])) {
     return false;
   }

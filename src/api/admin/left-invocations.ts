@@ -19,11 +19,12 @@ const COLUMNS =
   'journal_size AS "journalLength", pinned_deployment_id IS NOT NULL AS "isPinned"';
 
 /**
- * Returns a page of the invocations that a rolled-back release has left on its deployment.
+ * Returns a page of the invocations that are still on the new deployment after its gradual release
+ * was rolled back.
  *
  * An invocation without steps is not pinned, and its next attempt goes to the old deployment. So it
- * counts only while its attempt runs on the new deployment, or if it was paused during the release,
- * because nothing records which side it was paused on.
+ * is included only while its attempt runs on the new deployment, or if it was paused during the
+ * release, because nothing records which deployment it was paused on.
  */
 export async function findLeftInvocations(
   ask: QueryRows,

@@ -22,9 +22,9 @@ import type { InspectorQueries } from "./views/inspectors.ts";
 import { listObjectsWithinLimits } from "./views/object-list.ts";
 
 /**
- * Wraps the services for one client, so that they show only data that it may see and change nothing
- * outside its token's limits. Clients with limits cannot reach the routes that do not enforce
- * limits.
+ * Wraps the admin API's dependencies for one client, so that they show only data that the client
+ * may see, and change nothing outside its token's access restrictions. Restricted clients cannot
+ * reach the routes that do not enforce restrictions.
  */
 export function servicesFor(services: AllAdminServices, identity: Identity): AllAdminServices {
   const view = viewOf(identity);
@@ -47,9 +47,11 @@ export function servicesFor(services: AllAdminServices, identity: Identity): All
     registry: limitedRegistry as SchemaRegistry,
     inspection: limitInspection(services.inspection, limits, partitions),
     changes: { subscribe: () => withoutIds(changes.subscribe()) },
-    // Use empty trends, because the shared counts include invocations outside the limits.
+    // Use empty failure trends, because the shared counts include invocations that the token may
+    // not see.
     trends: new CauseTrends(),
-    // Add the limits to the cache key, because clients with different limits get different results.
+    // Add the token's restrictions to the cache key, because clients with different restrictions
+    // get different results.
     live: {
       answer: (query, ...rest) => live.answer({ ...query, name: `${name} ${query.name}` }, ...rest),
       next: (query, ...rest) => live.next({ ...query, name: `${name} ${query.name}` }, ...rest),
@@ -83,8 +85,8 @@ function limitQueries(runner: QueryRunner, client: string, view: ClientView): Qu
 }
 
 /**
- * Keeps a search away from payloads. `contains:` then searches only id, key and error, and terms on
- * payload fields are refused.
+ * Rewrites an invocation search for a client that may not read payloads. `contains:` then searches
+ * only id, key and error, and terms on payload fields are refused.
  */
 function withoutPayloads(query: IndexQuery): IndexQuery {
   if (!("terms" in query)) return query;
@@ -108,7 +110,9 @@ function withoutIds(reader: ChangeReader): ChangeReader {
   };
 }
 
-/** The fields by which an inspection request may name its subject. */
+/**
+ * The fields by which a query to a partition may name the invocations or the object that it reads.
+ */
 interface Named {
   readonly id?: InvocationId;
   readonly ids?: readonly InvocationId[];
@@ -128,8 +132,8 @@ function limitInspection(
     partitionOf: (id) => inspection.partitionOf(id),
     partitionOfKey: (key) => inspection.partitionOfKey(key),
     async inspect(whole) {
-      // Hide a call's position in a limit's queue, because it counts other clients' calls, which
-      // may also hold the limit's slots.
+      // Hide a call's position in a flow-control queue from a restricted token, because it reveals
+      // other clients' calls that wait or hold slots.
       const showsQueuePosition =
         whole.name === "console.invocation" || whole.name === "console.lines";
       const request = { ...(whole.request as Named), hidesPlaces: true, limits };
@@ -166,11 +170,13 @@ function limitInspection(
             ...limited,
             request: { ...(limited.request as Named), limits },
           });
-        // The routes that send these requests have already checked the stream's name.
+        // The routes that send these requests have already checked the stream's name against the
+        // token's restrictions.
         case "console.stream":
         case "console.last-appends":
           return inspection.inspect(limited);
-        // The ids in these requests come from lists that already respect the limits.
+        // The ids in these requests come from lists that were already filtered by the token's
+        // restrictions.
         case "console.lines":
         case "console.about":
         case "console.sampled-times":

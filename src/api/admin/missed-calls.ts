@@ -1,4 +1,7 @@
-/** Counts the unfinished calls that keep their old limit, cost or priority after a change. */
+/**
+ * Counts the unfinished calls that keep their old flow-control limit, cost or priority after a
+ * service's settings have changed.
+ */
 import type { ServiceReport } from "#core/api-types/registry";
 import { findFlowChanges, type SchemaSnapshot } from "#runtime/schema/index";
 import type { AdminServices } from "./admin-services.ts";
@@ -60,7 +63,8 @@ async function countUnfinished(
     const rows = await rowQueryOf(introspection, AbortSignal.timeout(COUNT_MS_MAX))<Count>(query);
     return new Map(rows.map(({ service, handler, count }) => [`${service}/${handler}`, count]));
   } catch {
-    // The change has succeeded anyway, and the response reports the count as unknown.
+    // Ignore the failed count: the settings change has succeeded anyway, and the response reports
+    // the count as unknown.
     return undefined;
   }
 }

@@ -158,7 +158,8 @@ export class MoveBack {
     else if (outcome.kind !== "failed")
       this.#note(invocation, "skipped", "It was paused during the check");
     else {
-      // If the partition did not respond, the pause may still have reached its log.
+      // If the partition did not respond, the pause may still have reached its log, so remember to
+      // resume the invocation.
       if (!outcome.code.startsWith("INVOCATION_")) this.#paused.add(id);
       this.#note(invocation, "skipped", outcome.reason.batch);
     }

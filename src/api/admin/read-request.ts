@@ -17,8 +17,8 @@ export async function readRequest(
   route: Route,
   { search, hold }: { readonly search: string; readonly hold: BodyReservation },
 ): Promise<Read> {
-  // Only large reads queue for parsing. Changes come from trusted roles, and must not wait behind
-  // requests that any client can send.
+  // Only large read requests queue for parsing. Write requests come from trusted roles, and must
+  // not wait behind requests that any client can send.
   const takesTurns = route.operation.access !== "change";
   if (takesTurns && search.length > UNTHROTTLED_BODY_BYTES) await waitInLine(route);
   const parameters = new URLSearchParams(search);

@@ -34,8 +34,8 @@ export async function handleWithAudit(
   const { audit = NO_AUDIT } = services;
   const handle = async () => route.handle(request, servicesFor(services, identity));
   const { operation, records } = route;
-  // Changes go through the audit even while it is off, because creating the first token turns the
-  // log on and must be recorded.
+  // Write requests pass through the audit log even while it is off, because creating the first
+  // token turns the log on and must be recorded.
   if (!audit.isOn && operation.access !== "change") return handle();
   const { target = [], ...details } =
     typeof records === "function" ? await records(request, services) : {};

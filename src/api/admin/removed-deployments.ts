@@ -79,7 +79,8 @@ async function findNeeded(
   scanner: CallInventory["scanner"],
 ): Promise<ReadonlySet<DeploymentId | undefined>> {
   const needed = new Set<DeploymentId | undefined>();
-  // Use the scanner instead of SQL, because a node builds the SQL index only when clients query it.
+  // Scan the partitions instead of using SQL, because a node builds the SQL index only when clients
+  // query it.
   for await (const page of scanner.invocations({})) {
     for (const { status, pinnedDeploymentId, attempt, target } of page) {
       if (status === "completed") continue;

@@ -32,7 +32,7 @@ export const REPLAYED_CALLS = 1_000;
  * minute.
  */
 export const REPLAY_CHECK_MS_MAX = 45_000;
-/** Longer journals are skipped. */
+/** A replay check skips invocations whose journal is larger than this. */
 export const REPLAYED_JOURNAL_BYTES_MAX = 16 * 1024 * 1024;
 export const REPLAY_CHECKS_MAX = 2;
 /** The maximum number of problems that a refusal lists. */

@@ -35,8 +35,8 @@ export async function parseBody(
 }
 
 /**
- * Parses a body that was sent to a route without one, to detect a stray dry-run flag. From a body
- * that is not JSON, such as a form, it extracts only that flag.
+ * Parses a body that was sent to a route that takes no body, to detect a dry-run flag that the
+ * route would ignore. From a body that is not JSON, such as a form, it extracts only that flag.
  */
 export function parseUnexpectedBody(bytes: Uint8Array): unknown {
   if (bytes.length === 0) return undefined;

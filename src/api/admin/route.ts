@@ -135,15 +135,18 @@ export interface RouteDefinition<
   readonly query?: Query;
   readonly body?: Body;
   /**
-   * The path of a payload in the body that is kept as `JsonText`, in the form that
-   * `parseJsonKeepingText` takes.
+   * The path of a user payload in the JSON body that is kept as raw text (`JsonText`) instead of
+   * being parsed. See `parseJsonKeepingText` for the path's form.
    */
   readonly keeps?: readonly string[];
-  /** With `bytes`, the handler gets the raw body of any content type, and `body` is left out. */
+  /**
+   * If set to `bytes`, the handler gets the raw request body of any content type, and the route
+   * declares no `body` schema.
+   */
   readonly takes?: Takes;
   /**
-   * Defaults to `small`. Routes that read-only or unauthenticated clients may use cannot accept
-   * large structures.
+   * The size limit of the request body; defaults to `small`. Routes that read-only or
+   * unauthenticated clients may use cannot accept large JSON structures.
    */
   readonly bodySize?: SizeFor<NoInfer<Needs>>;
   /**
@@ -157,8 +160,8 @@ export interface RouteDefinition<
     Services
   >;
   /**
-   * The form of the error for a body that does not match `body`. It follows Restate's behavior for
-   * the route.
+   * The format (JSON or plain text) of the error response for a request body that fails validation.
+   * It follows Restate's behavior for the route.
    */
   readonly refusesBodyIn?: "json" | "text";
   readonly replies: Readonly<Record<number, string>>;
@@ -174,8 +177,9 @@ export interface RouteDefinition<
 export const route = routeWith<AdminServices>();
 
 /**
- * Returns the `route` function of a feature. Its routes can use only these services, which the
- * feature returns as `routeServices` (`src/node/feature.ts`).
+ * Returns a function that declares routes for one feature. Their handlers can use only the
+ * dependencies in `Services`, which the feature provides as `routeServices`
+ * (`src/node/feature.ts`).
  */
 export function routeWith<Services>() {
   return <

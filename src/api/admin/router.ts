@@ -15,7 +15,10 @@ export type RouteMatch =
   | { readonly kind: "unknown" };
 
 interface PathEntry {
-  /** A parameter is `{name}`, or `{*name}` if it takes the rest of the path. */
+  /**
+   * The segments of the route's path. A parameter is `{name}`, or `{*name}` if it takes the rest of
+   * the path.
+   */
   readonly segments: readonly string[];
   readonly methods: Map<RouteMethod, Route>;
 }

@@ -103,7 +103,7 @@ function filesWithImports(
 /** Encodes the files that a service needs as a `FileDescriptorSet`. */
 export function encodeNeededFiles(registry: FileRegistry, service: DescService): Uint8Array {
   const needed = findNeeded(registry, service.file);
-  // In the order of the registry, in which imported files come first.
+  // Keep the files in the order of the protobuf registry, in which imported files come first.
   const files = [...registry.files].filter((file) => needed.has(file));
   const set = create(FileDescriptorSetSchema, {
     file: files.map((file) => reduced(file.proto, namesOf(referencesOf(file), file))),

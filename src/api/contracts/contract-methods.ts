@@ -102,7 +102,10 @@ export class ContractMethod {
   readonly #keyPath: readonly string[];
   readonly #json: MessageJson;
 
-  /** @param form the same method, with its types from the registry that `json` uses */
+  /**
+   * @param form the same method's descriptor, with message types from the protobuf registry that
+   *   the JSON converter (`json`) uses
+   */
   constructor({ name, input, output, methodKind }: DescMethod, { form, json, key }: MethodParts) {
     this.name = name;
     this.isStreaming = methodKind !== "unary";

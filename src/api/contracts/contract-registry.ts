@@ -19,8 +19,8 @@ import { findHandlerName, normaliseName } from "./handler-name.ts";
 let library: typeof import("./contract-methods.ts") | undefined;
 
 /**
- * Loads the protobuf module. Templates read contracts synchronously, so it must be loaded before
- * any contract exists.
+ * Loads the protobuf module. Flow-control templates read contracts synchronously, so the module
+ * must be loaded before any contract exists.
  */
 export async function loadProtobufLibrary(): Promise<void> {
   library ??= await import("./contract-methods.ts");

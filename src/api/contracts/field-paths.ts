@@ -1,4 +1,7 @@
-/** Looks the paths of templates up in the messages of a contract. */
+/**
+ * Resolves the field paths of flow-control templates, such as `order.id`, against the protobuf
+ * messages of a contract.
+ */
 import { type DescEnum, type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { protoCamelCase } from "@bufbuild/protobuf/reflect";
 import { FeatureSet_FieldPresence, isWrapperDesc } from "@bufbuild/protobuf/wkt";
@@ -19,7 +22,7 @@ interface Position {
   readonly message?: DescMessage | undefined;
   readonly enum?: DescEnum | undefined;
   readonly scalar?: ScalarType | undefined;
-  /** Set if the value is a list or a map of the type above. */
+  /** Set if the value is a list or a map. The other fields then describe its elements. */
   readonly container?: "list" | "map" | undefined;
   readonly hasPresence: boolean;
 }
@@ -80,7 +83,10 @@ function allowsAnything({ message, container }: Position): boolean {
   return container === undefined && message !== undefined && ANYTHING.test(message.typeName);
 }
 
-/** JSON writes an extension as `"[acme.shelf]"`. */
+/**
+ * True if a path step names a protobuf extension of the message, which JSON writes in brackets:
+ * `"[acme.shelf]"`.
+ */
 function isExtension(message: DescMessage | undefined, step: string | number): boolean {
   return String(step).startsWith("[") && (message?.proto.extensionRange.length ?? 0) > 0;
 }

@@ -12,7 +12,7 @@ import {
   ScalarType,
 } from "@bufbuild/protobuf";
 
-/** `LEGACY_REQUIRED`, of proto2. */
+/** The `presence` value of a proto2 `required` field (`LEGACY_REQUIRED`). */
 const REQUIRED: DescField["presence"] = 3;
 
 /** A protobuf service, and the key field of each of its methods. */

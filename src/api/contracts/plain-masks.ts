@@ -58,13 +58,18 @@ export class MaskNames {
     const types = [...files].flatMap((file) => [...nestedTypes(file)]);
     const fields = types.flatMap((type) => (type.kind === "message" ? type.fields : []));
     for (const { name } of fields) this.#odd.set(protoCamelCase(name), name);
-    // If two fields share a JSON name, the name refers to the field that can be derived from it.
+    // If two fields share a JSON name, map that name to the field whose name is its snake-case
+    // form.
     for (const { name } of fields) {
       if (protoSnakeCase(protoCamelCase(name)) === name) this.#odd.delete(protoCamelCase(name));
     }
   }
 
-  /** @param json `{ "paths": [ … ] }` */
+  /**
+   * Converts a field mask from a list of paths to its comma-separated JSON string.
+   *
+   * @param json `{ "paths": [ … ] }`
+   */
   toText(json: JsonValue): JsonValue {
     const { paths = [] } = json as { readonly paths?: readonly string[] };
     return paths.map((path) => mapNames(path, (name) => this.#toJson(name))).join(",");

@@ -4,7 +4,7 @@
  */
 import { ByteReader } from "#base/byte-reader";
 
-/** Fields of `FileDescriptorProto`. */
+/** Field numbers in `FileDescriptorProto`. */
 const NAME = 1;
 const PACKAGE = 2;
 const DEPENDENCY = 3;

@@ -11,7 +11,11 @@ import { PATHS_TYPE } from "./plain-masks.ts";
 
 /** Transformations that `walkJson` applies to the values in a message's JSON. */
 export interface JsonTransform {
-  /** @param scalar the value's type, or undefined inside a `Struct`, `Value` or `ListValue` */
+  /**
+   * Transforms one primitive JSON value.
+   *
+   * @param scalar the value's protobuf type, or undefined inside a `Struct`, `Value` or `ListValue`
+   */
   value(json: JsonValue, scalar: ScalarType | undefined): JsonValue;
   mask(json: JsonValue): JsonValue;
 }

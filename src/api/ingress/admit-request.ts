@@ -58,7 +58,10 @@ export function admitRequest(
   return admitted instanceof Promise ? admitted.then(goOn, refuse) : goOn(admitted);
 }
 
-/** Handlers that dial in may authenticate with a separate secret. */
+/**
+ * True if the request has the valid secret for dial-in, with which handler processes that connect
+ * to Stet may authenticate instead of a token.
+ */
 function hasDialInSecret(exchange: ServerExchange, { dialIns }: RouteEnvironment): boolean {
   const secret = findHeader(exchange.headers, "stet-secret");
   return dialIns !== undefined && dialIns.findProblem(secret, exchange.connection) === undefined;

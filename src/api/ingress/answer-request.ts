@@ -48,8 +48,8 @@ export function answerRequest(request: IngressRequest, environment: RouteEnviron
 }
 
 /**
- * Routes look up their handler synchronously before they read the body, so a failed lookup can be
- * retried.
+ * Runs an HTTP route, and retries it with the latest registry if its handler is unknown. That is
+ * safe because routes look up their handler synchronously, before they read the body.
  */
 function answerHttp(
   route: HttpRoute,

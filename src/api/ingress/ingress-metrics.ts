@@ -6,7 +6,7 @@ export type RequestOutcome =
   | "request-error"
   /** The invocation ended in a failure. */
   | "invocation-error"
-  /** The ingress or the cluster could not carry it out. */
+  /** The ingress or the cluster could not carry out the request. */
   | "ingress-error";
 
 /** The data that metrics record for a finished call or send. */

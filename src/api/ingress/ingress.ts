@@ -93,7 +93,10 @@ export interface IngressOptions {
   readonly takesIngestion?: boolean;
   /** Checks tokens. Without it, anyone may call. */
   readonly authorizer?: Authorizer | undefined;
-  /** Undefined on nodes without an identity provider. */
+  /**
+   * Finds a token from the identity provider in an `authorization` header. Undefined on nodes
+   * without an identity provider.
+   */
   readonly findProviderToken?: FindProviderToken | undefined;
   /** Undefined unless the node exports traces. */
   readonly tracer?: CallTracer | undefined;
@@ -243,7 +246,10 @@ export class Ingress {
     return listener.listen(address);
   }
 
-  /** Must be called with the URL for other machines, once it is known. */
+  /**
+   * Sets the URL at which handler processes on other machines can dial in to this ingress. Must be
+   * called once that URL is known.
+   */
   advertise(url: string): void {
     this.#options.dialIns?.advertise(url);
   }
@@ -287,7 +293,8 @@ export class Ingress {
     const drained = Promise.all(this.#listeners.map((listener) => listener.drained));
     for (const server of this.#servers) server.drain();
     this.#streams?.readers.dismiss({ isFinal: true });
-    // A client that has just connected is about to send a request.
+    // Wait briefly before dropping connections that have sent nothing: a client that has just
+    // connected is about to send a request.
     await withTimeout(systemScheduler, SILENT_MS, drained);
     await Promise.all(this.#listeners.map((listener) => listener.dropSilent()));
     await withTimeout(systemScheduler, drainMs, drained);

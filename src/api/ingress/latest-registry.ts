@@ -7,8 +7,8 @@ import type { RouteEnvironment } from "./http/environment.ts";
 import type { IngressRequest } from "./http/ingress-request.ts";
 
 /**
- * Load balancers expect the usual refusal for these paths even while the metadata has no leader, so
- * they are not retried.
+ * Health check paths of load balancers, which are not retried. Balancers expect the usual error for
+ * them even while the metadata group has no leader.
  */
 const PROBES: ReadonlySet<string> = new Set(["/", "/AWS.ALB/healthcheck"]);
 

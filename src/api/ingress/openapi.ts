@@ -69,7 +69,10 @@ export function openApiOf(service: OpenApiService, options: OpenApiOptions): Jso
   };
 }
 
-/** A private handler of a public service is left out; a private service is described whole. */
+/**
+ * True if a handler appears in the OpenAPI document. Private handlers of a public service are left
+ * out, but a private service lists all its handlers.
+ */
 function isListed(service: OpenApiService, handler: OpenApiHandler): boolean {
   return handler.options.public !== false || service.options.public === false;
 }

@@ -197,7 +197,8 @@ export class RequestHandler {
       return;
     }
     const { exchange } = admission;
-    // Decrement first, since the connection's next request may begin before `respond` returns.
+    // Decrement the in-flight count first, since the connection's next request may begin before
+    // `respond` returns.
     if (admission.isOfCaller) this.#inFlight -= 1;
     try {
       exchange.respond(allowCrossOrigin(response, exchange.headers));
@@ -229,7 +230,7 @@ export class RequestHandler {
     metrics.onRequestFinished(finishedOf(request?.call, response, durationMs));
   }
 
-  /** One response that cannot be sent must not take the server down. */
+  /** Logs a response that could not be sent, instead of letting the error take the server down. */
   #logUnsent({ method, target }: ServerExchange, error: unknown): void {
     this.#options.logger.error("Response could not be sent", { method, target, error });
   }

@@ -12,7 +12,10 @@ import { TABLES } from "./catalogue.ts";
  */
 export interface StatementAuditSummary {
   readonly tables: readonly string[];
-  /** The mentioned columns of these tables, with `*` and payload columns first. */
+  /**
+   * The columns of the mentioned tables that the statement names, with `*` and payload columns
+   * first.
+   */
   readonly columns: readonly string[];
   /**
    * The literals with which the statement compares ids, services, keys and scopes, such as
@@ -22,7 +25,10 @@ export interface StatementAuditSummary {
 }
 
 const PIECE_LENGTH = 32 * 1024;
-/** A word or a comparison that begins in a piece may end this many characters after that piece. */
+/**
+ * The statement is scanned in pieces that overlap by this many characters, so that a word or
+ * comparison may cross a boundary.
+ */
 const OVERLAP = 2 * 1024;
 const NAMES_MAX = 100;
 
@@ -31,7 +37,10 @@ const KNOWN: ReadonlySet<string> = new Set([
   ...[...TABLES.values()].flatMap((table) => [table, ...table.columns].map(({ name }) => name)),
 ]);
 const NAMING = /^(?:id|scope|stream|(?:target_)?(?:service_name|service_key|handler_name))$/;
-/** With these flags, `\w` matches every letter whose lower case is an ASCII letter. */
+/**
+ * Matches a word or `*`. With the flags `iu`, `\w` also matches non-ASCII letters whose lower case
+ * is an ASCII letter.
+ */
 const WORD = /\w+|\*(?!\))/giu;
 const LITERAL = /'((?:[^']|''){0,256})'(?!')/g;
 const COMPARED = new RegExp(

@@ -41,8 +41,8 @@ const LIST_QUERIES_MAX = 64;
 /** The queue limits for all clients together are this multiple of the limits per client. */
 const CLIENTS_FACTOR = 4;
 /**
- * `glance` gives up when this many list queries are pending, to leave capacity for queries that
- * need a result.
+ * Best-effort list queries (`glance`) give up when this many list queries are pending, to leave
+ * capacity for the other queries.
  */
 const GLANCES_MAX = 32;
 /**
@@ -58,8 +58,8 @@ const IDLE_TIMEOUT_MS = 60_000;
  */
 const STALL_TIMEOUT_MS = 5_000;
 /**
- * A query for `waits:lost` waits this long for the search, and then returns the search's progress
- * instead.
+ * A query with the filter `waits:lost` waits this long for the search for invocations that a
+ * restore has left stuck. After that, it returns the search's progress.
  */
 const SEARCH_TIMEOUT_MS = 1_000;
 /**
@@ -82,15 +82,18 @@ const NODE = "";
 export interface SqlIndexSource {
   readonly feed: SqlIndexFeed;
   readonly folder: string;
-  /** Says whether to build the SQL index in advance. Without it, the first query builds it. */
+  /**
+   * Resolves to true if the node has so many invocations that the SQL index should be built in
+   * advance. Otherwise the first query builds the index.
+   */
   readonly isLarge?: () => Promise<boolean>;
   /** Milliseconds between two calls of `isLarge`. */
   readonly lookMs?: number;
   /** Memory that the engine keeps while no statement runs. */
   readonly bytesMax?: number | undefined;
   /**
-   * With encryption, the index stays in memory, and this number of rows limits it instead of
-   * `bytesMax`.
+   * Maximum rows of the SQL index while it stays in memory, as it does with encryption. This limit
+   * then replaces `bytesMax`.
    */
   readonly memoryRowsMax?: number;
   /**
@@ -98,7 +101,9 @@ export interface SqlIndexSource {
    * high.
    */
   readonly busyShare?: (() => number) | undefined;
-  /** False keeps inputs and results out of the SQL index, as encryption does. */
+  /**
+   * Whether the SQL index stores inputs and results for text search. With encryption it never does.
+   */
   readonly searchesPayloads?: boolean;
 }
 
@@ -117,13 +122,13 @@ export interface IntrospectionOptions {
    */
   readonly keys?: () => KeySecrets | undefined;
   /**
-   * Gives the invocations of this node, and a folder for the SQL index. Without it, every query
-   * reads all invocations.
+   * The feed of this node's invocations and the folder from which the SQL index is built. Without
+   * an index, every query scans all invocations.
    */
   readonly sqlIndex?: SqlIndexSource | undefined;
   /**
-   * Finds invocations that wait for something that a restore has lost. Without it, queries find no
-   * such invocations.
+   * Finds invocations that are stuck because a restore from backup has lost what they wait for. If
+   * unset, queries find no such invocations.
    */
   readonly lostWaits?: LostWaits;
   /** The query process's module; a bundle puts it elsewhere. */
@@ -234,7 +239,8 @@ class WorkerIntrospection implements Introspection {
     const { keys } = options;
     this.#sqlIndex = sqlIndex && new SqlIndexLink({ ...sqlIndex, logger, keys, post });
     this.#supervisor = this.#supervise();
-    // An index on disk means that clients sent queries before the restart, so they will send more.
+    // An SQL index file on disk means that clients sent queries before the restart. Expect more,
+    // and start the index after a delay.
     if (sqlIndex !== undefined && sqlIndexPaths(sqlIndex.folder).some((path) => existsSync(path))) {
       this.#beginTimer = setTimeout(() => this.#beginSqlIndex(), BEGIN_DELAY_MS).unref();
     } else this.#sqlIndex?.forget();
@@ -465,7 +471,8 @@ class WorkerIntrospection implements Introspection {
       const stalled = handles.find((handle) => handle.isStalled(stallMs));
       if (stalled !== undefined) this.#supervisor.cancel(stalled, CANCELLED);
     }, stallMs / STALL_CHECKS);
-    // Running queries end within twice the timeout, unless they are waiting for the index.
+    // Wait at most twice the query timeout for a slot. Running queries end within that time, unless
+    // they are waiting for the SQL index.
     const late = new AbortController();
     const lateTimer = setTimeout(() => late.abort(), 2 * this.#timeoutMs);
     try {

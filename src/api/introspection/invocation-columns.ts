@@ -186,8 +186,8 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
     (row) => row.completionRetentionMs,
   ],
   journal_retention: ["duration", "How long its journal is kept", (row) => row.journalRetentionMs],
-  // These two columns cover only the outermost future, as in Restate. The JSON column below has the
-  // whole tree.
+  // As in Restate, the next two columns list only the top level of what a suspended invocation
+  // awaits. The JSON column below also has nested promise combinators.
   suspended_waiting_for_completions: [
     "uint32-list",
     "Steps that it waits for, if suspended",
@@ -231,7 +231,8 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
     "Code of that error, such as RT0010: see errors.md",
     (row) => row.attempt?.lastFailure?.documentedCode,
   ],
-  // Only protocol versions that are no longer supported filled these columns.
+  // These columns are always null: only service protocol versions that are no longer supported
+  // filled them.
   last_failure_related_entry_index: ["uint64", "Always null", alwaysNull],
   last_failure_related_entry_name: ["text", "Always null", alwaysNull],
   last_failure_related_entry_type: ["text", "Always null", alwaysNull],

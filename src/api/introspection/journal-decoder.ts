@@ -45,7 +45,10 @@ export interface JournalRow {
   readonly journal: Journal;
   readonly index: number;
   readonly entry: JournalEntry;
-  /** The following entry. After a call, it holds the callee's invocation id. */
+  /**
+   * The next journal entry. If this entry is a call, the next entry holds the callee's invocation
+   * id.
+   */
   next: JournalEntry | undefined;
 }
 

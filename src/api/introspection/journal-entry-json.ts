@@ -17,7 +17,10 @@ import { type JsonLiteral, type JsonWriter, literalOf } from "./results/json-wri
 
 /** The information that an entry's JSON needs, apart from the entry's own bytes. */
 export interface EntryContext {
-  /** The following entry. After a call, it holds the callee's invocation id. */
+  /**
+   * The next journal entry. If the current entry is a call, the next entry holds the callee's
+   * invocation id.
+   */
   readonly next: Pick<JournalEntry, "type" | "body"> | undefined;
   readonly callTargets: CallTargets;
   /** True to include payloads. */
@@ -41,7 +44,8 @@ export function journalEntryJson(
     }
     return writer.take();
   } catch (error) {
-    // Entries that another version wrote are shown by their bytes alone.
+    // An entry that cannot be decoded, because another version wrote it, gets no JSON. Only its raw
+    // bytes are shown.
     if (error instanceof WireFormatError) return undefined;
     throw error;
   }
@@ -171,7 +175,8 @@ function retentionOf(
   if (options === undefined) return { completionMs: 0, journalMs: 0 };
   const { journalMs, idempotencyMs, workflowMs, type } = options;
   const ownMs = type === "workflow" ? workflowMs : idempotencyKey === undefined ? 0 : idempotencyMs;
-  // A journal is never kept longer than the invocation that it belongs to.
+  // Retain the completed invocation at least as long as its journal, since a journal never outlives
+  // its invocation.
   return { completionMs: Math.max(ownMs, journalMs), journalMs };
 }
 

@@ -20,7 +20,8 @@ export function matchesPatternSql(
   if (last === undefined) return `${text} = ${constant(first)}`;
   const inner = others.filter((part) => part !== "");
   const [longest] = inner.toSorted((left, right) => right.length - left.length);
-  // These checks are several times faster than the regular expression, and rule out most strings.
+  // Check the prefix, the suffix and the longest inner part first. That is several times faster
+  // than the regular expression, and rules out most strings.
   const checks = [
     ...(first === "" ? [] : [`prefix(${text}, ${constant(first)})`]),
     ...(last === "" ? [] : [`suffix(${text}, ${constant(last)})`]),
@@ -32,8 +33,8 @@ export function matchesPatternSql(
 }
 
 /**
- * Escapes a string for a regular expression. The result still matches after both are converted to
- * lower case.
+ * Escapes a string for a regular expression. The escapes stay valid if the expression is converted
+ * to lower case.
  */
 function escapeRegular(text: string): string {
   return text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");

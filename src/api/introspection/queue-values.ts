@@ -50,13 +50,13 @@ export function entryStatusOf(row: InvocationRow): string {
 export const WAIT_CAUSES = ["lock", "limit", "slot", "group"] as const;
 
 /**
- * Returns the reason why an invocation waits. For a started invocation, returns the reason why
- * similar invocations would wait.
+ * Returns what a queued invocation waits for, such as a lock or a limit. For an invocation that has
+ * started, returns what a similar invocation would wait for.
  */
 export function waitCauseOf(row: InvocationRow): (typeof WAIT_CAUSES)[number] | undefined {
   if (row.status === "scheduled") return undefined;
-  // Without a scope or a ticket no limit applies, so the invocation must be waiting because its
-  // queue is paused.
+  // Without a scope or a flow-control ticket, no limit applies to the invocation. So it must be
+  // waiting because its queue is paused.
   const isPaused = row.waitsFor === "limit" && row.target.scope === undefined && !row.hasTicket;
   if (row.waitsFor !== undefined && !isPaused) return row.waitsFor;
   if (lockNameOf(row) !== undefined) return "lock";

@@ -80,7 +80,8 @@ function limitScanner(
     isWithinRestrictions(limits, belongings);
   const ownsState = ({ service, scope, serviceKey: key }: StateOwner) =>
     within({ service, scope, key });
-  // These rows lack the service, key or scope that restrictions need, so their invocation decides.
+  // Filters rows by whether the token may see their invocation. The rows themselves lack the
+  // service, key and scope that restrictions check.
   const byInvocation = <Row>(
     pages: AsyncIterable<readonly Row[]>,
     idOf: (row: Row) => InvocationId,
@@ -95,7 +96,8 @@ function limitScanner(
     inbox: (filter) => byInvocation(scanner.inbox(filter), (row) => row.invocationId),
     locks: (filter) => byInvocation(scanner.locks(filter), (row) => row.invocationId),
     async *limitLevels() {
-      // If this yields no page, the queue tables count the invocations that the token sees instead.
+      // A token that is restricted by service or key gets no usage of limits. The queue tables then
+      // count the invocations that the token may see.
       if ((limits.services ?? limits.keys ?? limits.anyOf) !== undefined) return;
       const isShared = shared();
       yield* filtered(scanner.limitLevels(), ({ path }) => seesLimit(limits, path, isShared));

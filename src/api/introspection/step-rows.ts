@@ -5,7 +5,7 @@ import type { PartitionScanner, ScanFilter } from "#runtime/partition/index";
 import { entriesOfRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
 import { sqlError } from "./query-error.ts";
 
-/** A row of `sys_step`; its step has no payloads. */
+/** A row of `sys_step`: one step of an invocation's journal, without its payloads. */
 export interface StepRow {
   readonly id: InvocationId;
   readonly scope?: string | undefined;
@@ -126,8 +126,8 @@ function bytesOf({ name, called }: Step): number {
 }
 
 /**
- * Collects into `failures` the commands at which each invocation's attempts failed. It yields only
- * empty pages.
+ * Collects into `failures` the journal commands at which each invocation's attempts failed. It
+ * yields only empty pages, so that the caller keeps control during the scan.
  */
 async function* readFailures(
   scanner: PartitionScanner,

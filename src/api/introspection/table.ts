@@ -57,7 +57,7 @@ export interface TableSources {
   readonly scanner: PartitionScanner;
   readonly schema: () => SchemaSnapshot;
   readonly rules: () => RuleDocument;
-  /** Set for admins, who see the whole address of a deployment. */
+  /** Set for admins, who see a deployment's URL with its secret parts. */
   readonly revealsSecrets?: boolean;
 }
 
@@ -74,7 +74,7 @@ export interface PushedColumns {
   readonly stream?: string;
 }
 
-/** True if only rows of one key are wanted. */
+/** True if the filter names both a service and a key, and so selects one object or workflow. */
 export function isWholeKey({ service, serviceKey }: ScanFilter): boolean {
   return service !== undefined && serviceKey !== undefined;
 }
@@ -113,13 +113,16 @@ export interface Table<Row, Scanned = Row> {
    * have a `source`. `where` is an SQL condition on the index that selects the table's rows.
    */
   readonly indexed?: { readonly where?: string };
-  /** With a service and a key, `scan` reads a few rows, which is faster than the index. */
+  /**
+   * True if `scan` reads only a few rows when it gets a service and a key. That is faster than the
+   * SQL index.
+   */
   readonly isReadByKey?: true;
-  /** The rows with one `id` follow from the journal of that invocation alone. */
+  /** True if the rows of an invocation are derived from its journal alone. */
   readonly isOfJournals?: true;
   /**
-   * In a join with another table that also has `scope`, the unqualified name refers to the other
-   * table's column.
+   * True if, in a join with another table that has a `scope` column, an unqualified `scope` refers
+   * to the other table's column.
    */
   readonly yieldsScope?: true;
   /**

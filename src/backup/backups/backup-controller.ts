@@ -15,7 +15,7 @@ import { findExpired, removeBackup, withoutBackups, withoutRunning } from "./ret
 export interface BackupRequest {
   readonly name: string;
   readonly isFull: boolean;
-  /** Set if the backup is made only because the archive has a gap. */
+  /** Set if the backup is made only because the log archive has a gap. */
   readonly isRepair?: true | undefined;
 }
 
@@ -27,7 +27,10 @@ const ATTEMPT_PAUSE_MS = 2_000;
  * may write all data, so the delay doubles, up to `maxMs` or the backup interval.
  */
 const FAILURE_BACKOFF = { firstMs: 60_000, maxMs: 3_600_000 };
-/** A gap is reported to operators for this long, or until one of them requests a backup. */
+/**
+ * A gap in the log archive is reported to operators for this long, or until an operator requests a
+ * backup.
+ */
 const GAP_REPORT_MS = 24 * 3_600_000;
 
 /**
@@ -56,13 +59,17 @@ export class BackupController {
   #pausedUntilMs = 0;
   /** The number of backups that were abandoned since the last successful one. */
   #givenUp = 0;
-  /** The last chain for whose gap this controller has started a backup. */
+  /**
+   * The last chain (gapless run of log archive segments) for which this controller has started a
+   * backup because of the gap before it.
+   */
   #notedChain: number | undefined;
   /** Ids of the nodes that have no backup destination, and so rejected the last sync. */
   unconfiguredNodeIds: readonly number[] = [];
 
   /**
-   * @param announce writes the cluster's heartbeat to the store, which makes a restored copy wait
+   * @param announce writes the cluster's heartbeat to the object store, so that a cluster restored
+   *   from these backups sees that its source still runs, and waits
    */
   constructor(host: BackupHost, announce: () => Promise<void>) {
     this.#host = host;
@@ -119,7 +126,8 @@ export class BackupController {
   tick(applied: readonly number[]): void {
     const { archiveIntervalMs: intervalMs } = this.#host.settings;
     const { signal } = this.#closing;
-    // A destroyed key or a revoked token must not wait for the next backup.
+    // Update `keys.json` on every tick: a destroyed encryption key or a revoked access token must
+    // not stay in the backups until the next backup.
     void this.#maintenance.maintain();
     if (this.ownership.isOwner === false) {
       this.#archiver = undefined;
@@ -142,7 +150,10 @@ export class BackupController {
     );
   }
 
-  /** Called when a document changes whose newest version the backup folders keep. */
+  /**
+   * Called when a metadata document changes that backups keep only in its newest version, such as
+   * the encryption keys.
+   */
   onDocument(): void {
     void this.#maintenance.maintain();
   }
@@ -165,7 +176,7 @@ export class BackupController {
     requireCuts(this.#host.cluster.format);
     await this.load();
     if (this.ownership.isOwner === false) await this.ownership.require();
-    // The request may be a retry.
+    // A backup with this name is already running, so treat the request as a retry.
     if (this.#running?.name === request.name) return;
     this.#requireNoneRunning();
     if (this.#editor.catalog.backups.some(({ summary }) => summary.name === request.name)) {
@@ -175,8 +186,8 @@ export class BackupController {
   }
 
   /**
-   * Takes ownership of this cluster's folder, or adopts the folder of the cluster with this
-   * fingerprint.
+   * Takes ownership of this cluster's backup folder or, given another cluster's fingerprint, adopts
+   * that cluster's backup folder.
    */
   async takeOver(fingerprint: string | undefined): Promise<void> {
     await this.load();
@@ -187,8 +198,8 @@ export class BackupController {
       await ownership.takeOver();
       await this.#editor.load();
       await ownership.own.newest.save(true);
-      // Make a backup, because the newest one is still from the other copy. With archiving, a
-      // backup starts automatically.
+      // Make a backup, because the newest backup in the folder is from the copy of the cluster that
+      // owned it before. With log archiving, a backup starts automatically.
       const isArchived = this.#host.settings.archiveIntervalMs && isAutomatic(this.#host);
       if (!isArchived)
         await this.create({ name: backupNameAt(this.#host.clock.nowMs()), isFull: false });
@@ -244,7 +255,8 @@ export class BackupController {
     if (this.ownership.isOwner === false) return;
     const archiver = this.#archiver;
     const chain = archiver?.next?.chain;
-    // Wait until the archiver knows in which chain it continues.
+    // Wait until the log archiver knows whether it continues the existing chain of segments or
+    // starts a new chain.
     if (archiver !== undefined && chain === undefined && !archiver.status.failure) return;
     const hasBase = chain === undefined || backups.some(({ log }) => log?.chain === chain);
     const isDue = nowMs >= (this.#dueMs() ?? Number.POSITIVE_INFINITY);
@@ -257,7 +269,10 @@ export class BackupController {
     this.#begin({ name, isFull: false, isRepair }, gap && { gap }).catch(() => undefined);
   }
 
-  /** Returns the gap before a chain, if earlier chains have backups and this chain has none yet. */
+  /**
+   * Returns the gap in the log archive before a chain of segments, if earlier chains have backups
+   * and this chain has none yet.
+   */
   #gapBefore(chain: number | undefined): BackupCatalog["gap"] {
     const chains = this.#editor.catalog.backups.flatMap(({ log }) => log?.chain ?? []);
     if (chain === undefined || chains.length === 0 || chains.includes(chain)) return undefined;
@@ -355,7 +370,8 @@ export class BackupController {
         throw error;
       });
       this.#givenUp = 0;
-      // The archive may have started a new chain since this backup was requested.
+      // The log archive may have had a gap, and started a new chain of segments, since this backup
+      // was requested.
       const isNoted = isRepair || entry.log?.chain === this.#notedChain;
       const gap = isNoted ? undefined : this.#gapBefore(entry.log?.chain);
       await this.#editor.edit((catalog) => {
@@ -390,7 +406,8 @@ export class BackupController {
       this.#closing.signal.throwIfAborted();
       return catalog.running?.name === name ? { ...withoutRunning(catalog), failure } : catalog;
     };
-    // Ignore errors, since the store itself may be the cause of the failure.
+    // Record the failure in the catalog. Ignore errors, since the object store itself may be the
+    // cause of the failure.
     if (this.ownership.isOwner) await this.#editor.edit(note).catch(() => undefined);
   }
 

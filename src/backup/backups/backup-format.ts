@@ -17,8 +17,8 @@ export const LOG_FOLDER = "log";
 const VERSION = 1;
 const FILE_BYTES_MAX = 256 * 1024 * 1024;
 /**
- * Keeps listings short: a folder is always listed whole, and each partition may add objects to each
- * segment.
+ * The number of log archive segments per folder. It keeps listings short: a folder is always listed
+ * whole, and each segment may have objects for every partition.
  */
 const SEGMENTS_PER_FOLDER = 100;
 
@@ -39,7 +39,7 @@ const cut = z.object({
   timeMs: count,
   indexes: z.array(count),
   /**
-   * The terms of the leaders that reported the indexes. They identify the history that each index
+   * The Raft term of the leader that reported each index. It tells which log history the index
    * belongs to.
    */
   terms: z.array(count),
@@ -76,7 +76,10 @@ export const manifestSchema = entry.extend({
   /** True if a restore needs `keys.json`. */
   hasKeys: z.boolean(),
   documents: part,
-  /** For each partition an image, and the records from its index to the cut. */
+  /**
+   * For each partition, its image (a snapshot of its state), and the log records from the image's
+   * index up to the backup's cut.
+   */
   partitions: z.array(z.object({ index: count, image: z.array(part), records: z.array(part) })),
 });
 
@@ -94,7 +97,7 @@ export const catalogSchema = z.object({
       isRepair: z.literal(true).optional(),
     })
     .optional(),
-  /** The last gap in the archive. Cleared when an operator requests a backup. */
+  /** The last gap in the log archive. Cleared when an operator requests a backup. */
   gap: z.object({ time: z.string(), reason: z.string() }).optional(),
   failure: z.object({ name: z.string(), time: z.string(), reason: z.string() }).optional(),
   /** Ids of removed or abandoned backups whose objects may still be in the store. */
@@ -105,11 +108,14 @@ export const segmentSchema = z.object({
   format: count,
   hasKeys: z.boolean(),
   /**
-   * For each partition, the index after which the segment's records start. They end at the last
-   * cut.
+   * For each partition, the log index after which the segment's records start. The records end at
+   * the segment's last cut.
    */
   after: z.array(count),
-  /** A cut has documents if they differ from those of the cut before it. */
+  /**
+   * The consistent cuts in this segment. A cut includes the cluster's metadata documents only if
+   * they changed since the previous cut.
+   */
   cuts: z.array(cut.extend({ documents: part.optional() })).min(1),
   records: z.array(z.array(part)),
 });
@@ -122,7 +128,10 @@ export const documentsSchema = z.array(z.object({ name: z.string(), base64: z.st
  */
 export const ownerSchema = z.object({
   clusterFingerprint: z.string(),
-  /** Changes regularly, so that a copy of the owning cluster soon has an outdated token. */
+  /**
+   * A random ownership token. The owner replaces it regularly, so that a clone of the owning
+   * cluster soon has an outdated token.
+   */
   token: z.string(),
   /** The fingerprint of the cluster from which the owner was restored. */
   restoredFrom: z.string().optional(),

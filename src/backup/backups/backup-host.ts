@@ -33,7 +33,9 @@ export interface BackupHost {
   readonly logger: Logger;
   /** True while the cluster is paused. It then makes backups only on request. */
   isPaused(): boolean;
-  /** Rejects if the cluster must not be copied even on request. */
+  /**
+   * Rejects if the cluster must not be backed up even on request, as during an unfinished import.
+   */
   requireRestorable(metadata: Cluster["metadata"]): Promise<void>;
   /** Returns the fraction of time that the node is busy, from 0 to 1. */
   busyShare(): number;

@@ -19,7 +19,10 @@ import { describeFolder } from "./restore-point.ts";
 /** The leader of this partition runs the backup controller. */
 const CONTROLLER_PARTITION = 0;
 const SYNC_SERVICE = "backups.sync";
-/** Time between two cuts while the log is archived, and between two syncs otherwise. */
+/**
+ * The time between two consistent cuts while the log is archived. Otherwise the controller syncs
+ * with the nodes every `SYNC_MS`.
+ */
 const CUT_MS = 1_000;
 const SYNC_MS = 2_000;
 
@@ -45,8 +48,8 @@ const EXPECTED: Readonly<Record<string, string>> = {
 };
 
 /**
- * A partition, the index that a node has applied, and whether a replica move waits for the next
- * cut.
+ * A node's report on one partition: the applied log index, and whether a replica move is waiting
+ * for the log archive's next cut.
  */
 type Progress = [partitionId: number, appliedIndex: number, wantsCut?: boolean];
 type SyncUpdate = Partial<NonNullable<BackupController["syncUpdate"]>>;
@@ -81,7 +84,8 @@ export class BackupNode {
       ...host,
       folder: async () => (this.#ownership()?.isOwner === true ? host.store : undefined),
       inherited: () => this.#ownership()?.inherited.map(({ store }) => store) ?? [],
-      // A stopping node has already handed over its leadership, unless it is the last node.
+      // The node that runs the backup controller writes the heartbeat. A stopping node has already
+      // handed that role over, unless it is the last node.
       isWriting: () => this.#leadingTerm() !== undefined,
     });
     this.#serveAsController();
@@ -92,8 +96,8 @@ export class BackupNode {
   }
 
   /**
-   * The backup status as of a few seconds ago. Before its first sync, a node reports a backup as
-   * due since its start.
+   * The backup status as of a few seconds ago. Until the controller has sent a status, the node
+   * reports that a backup has been due since its start.
    */
   get status(): BackupStatus {
     const { store, settings } = this.#host;
@@ -135,7 +139,7 @@ export class BackupNode {
     await this.#heartbeat.close();
   }
 
-  /** Resolves when the engine is not read any more. */
+  /** Resolves when no backup work reads the storage engine any more. */
   whenIdle(): Promise<void> {
     return this.#work.close();
   }
@@ -201,8 +205,8 @@ export class BackupNode {
         const target = { nodeId, service: SYNC_SERVICE };
         const answer = await calls.call(target, update, { timeoutMs: CUT_MS });
         for (const [id, index, wantsCut] of decodeJson<Progress[]>(answer)) {
-          // Infinity forces a cut, since the archiver makes one whenever a partition is ahead of
-          // the last.
+          // Report Infinity to force a cut: the log archiver makes a cut whenever a partition's
+          // applied index is beyond the last cut.
           applied[id] = Math.max(wantsCut ? Number.POSITIVE_INFINITY : index, applied[id] ?? 0);
         }
       } catch (error) {
@@ -256,8 +260,8 @@ export class BackupNode {
     );
     STATUS.answer(this.#host, () =>
       asController(async (controller) => {
-        // Load only if there is no status yet. An existing one may already describe the store's
-        // failure.
+        // Load the catalog only if the controller has no status yet. An existing status may already
+        // describe the object store's failure.
         if (controller.syncUpdate === undefined) await controller.load();
         return controller.status;
       }),

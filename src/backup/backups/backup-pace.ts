@@ -1,14 +1,20 @@
-/** Up to this share of the event loop's time, a node has capacity for a backup at full speed. */
+/** Up to this event loop utilization, a backup runs at full speed. */
 const CALM_SHARE = 0.5;
-/** From this share on, a backup runs at its lowest speed. */
+/** From this event loop utilization on, a backup runs at its lowest speed. */
 const BUSY_SHARE = 0.9;
-/** The lowest speed: about five times the CPU time that reading, hashing and writing take. */
+/**
+ * Milliseconds per byte at a backup's lowest speed: about five times the CPU time that reading,
+ * hashing and writing take.
+ */
 const MS_PER_BYTE = 1_000 / 12e6;
 const MS_PER_ROW = 0.015;
 /** If the node has applied no call for this long, its load comes from the backup alone. */
 const QUIET_MS = 100;
 
-/** The work that a node has done on an image since the last call of `restAfter`. */
+/**
+ * The bytes and rows of a partition snapshot that a node has written since the last call of
+ * `restAfter`.
+ */
 export interface ImageWork {
   readonly bytes: number;
   readonly rows: number;
@@ -40,7 +46,7 @@ export class BackupPace {
     const pressure = (busyShare - CALM_SHARE) / (BUSY_SHARE - CALM_SHARE);
     const share = nowMs - this.#calledAtMs > QUIET_MS ? 0 : Math.min(Math.max(pressure, 0), 1);
     const dueMs = this.#beganMs + share * (bytes * MS_PER_BYTE + rows * MS_PER_ROW);
-    // Lost time is not made up for, since that would cause bursts.
+    // A backup that has fallen behind its pace does not catch up, since that would cause bursts.
     this.#beganMs = Math.max(dueMs, nowMs);
     return this.#beganMs - nowMs;
   }

@@ -21,9 +21,9 @@ export interface BackupSeedOptions {
 }
 
 /**
- * Returns the seed of a new cluster: for each partition its image, and the records up to the cut.
- * Nothing is read until the first partition's chunks are requested, so a node that joins a restored
- * cluster reads nothing.
+ * Returns the initial data of a cluster that is restored from a backup: each partition's image, and
+ * its log records up to the restore point. Nothing is read until the first partition's chunks are
+ * requested, so a node that joins a restored cluster reads nothing.
  */
 export function backupSeed(point: RestorePoint, options: BackupSeedOptions): ClusterSeed {
   const { store, manifest, target, timeMs } = point;

@@ -56,7 +56,8 @@ export async function checkCopies(
     const isSame = latest === undefined || stored?.contents.equals(latest.contents) === true;
     copies.set(location, isSame ? undefined : "the cluster has not written the change yet");
   };
-  // A folder that is not mounted looks empty, although it still has its backups.
+  // A backup folder on an unmounted file system looks empty. If the cluster has written to it
+  // before, report it as missing.
   if (own.catalog === undefined && own.location in registry.tokens)
     copies.set(own.location, MISSING);
   else if (own.owner !== undefined || own.catalog !== undefined) check(own);
@@ -80,7 +81,8 @@ export async function findKeyHolders(
   const id = keysIdOf(await readFollowedDocuments(metadata));
   const names = id === undefined ? [] : await root.listFolders(CLUSTERS_FOLDER);
   const { inherited = [] } = (await readFolderRegistry(metadata)).registry;
-  // These folders are known to have the keys. Reading them too could time out on a slow store.
+  // The cluster's own and inherited folders are known to hold its encryption keys. Skip reading
+  // them, which could time out on a slow store.
   const known = [origin.clusterFingerprint, ...inherited.map(({ fingerprint }) => fingerprint)];
   const found: string[] = [];
   await forEachLimited(names, FOLDERS_AT_ONCE, async (name) => {

@@ -1,7 +1,7 @@
 /**
- * Checks whether records continue the history that a cut belongs to. An index alone cannot show
- * that, because a copy of a disk reaches the same indexes with other records. But the record right
- * after a cut carries the cut's number, which no other history has generated.
+ * Checks whether log records continue the history in which a backup cut was made. A log index alone
+ * cannot show that, because a cluster that starts from a copied disk reaches the same indexes with
+ * other records. But the record right after a cut carries the cut's unique number.
  */
 
 import { decodeRecord } from "#core/records/command-codec";

@@ -10,8 +10,8 @@ import { KEY_DOCUMENT } from "./newest-documents.ts";
 import { MARK_CUT } from "./partition-work.ts";
 
 /**
- * The documents of the cluster at a cut. Cuts share one object for as long as the documents do not
- * change.
+ * The cluster's metadata documents at a backup cut. Consecutive cuts share one instance until a
+ * document changes.
  */
 export interface CutDocuments {
   readonly versions: string;
@@ -27,8 +27,8 @@ export interface CutWithDocuments {
 const NODES = 1_024;
 const TRIES_MAX = 5;
 /**
- * A cut that takes longer includes too much that happened after its timestamp, so it is retried
- * once.
+ * Maximum time for making a consistent cut. A slower cut includes too much that happened after its
+ * timestamp, so it is retried once.
  */
 const SLOW_MS = 1_000;
 
@@ -52,16 +52,16 @@ export class Cutter {
     return this.#turns.run(async () => {
       requireCuts(this.#host.cluster.format);
       const cut = await this.#mark();
-      // The documents are read after the cut, so they include every deployment that an invocation
-      // before it has used.
+      // Read the metadata documents after the cut, so that they include every deployment that an
+      // invocation before the cut has used.
       await this.#host.cluster.metadata.getLatest(KEY_DOCUMENT);
       return { cut, documents: await this.documents() };
     });
   }
 
   /**
-   * Returns this node's view of the cluster's documents, except those of which restores take the
-   * newest version.
+   * Returns this node's view of the cluster's metadata documents. It omits those that a restore
+   * always takes in their newest version, such as the encryption keys.
    */
   async documents(): Promise<CutDocuments> {
     const all = await readDocuments(this.#host.cluster.metadata);

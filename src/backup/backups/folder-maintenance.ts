@@ -59,21 +59,22 @@ export class FolderMaintenance {
     try {
       await this.load();
       if (isAutomatic(this.#host)) this.#inherit();
-      // A cluster that has no folder writes nothing until its first backup.
+      // Renew the ownership only of a backup folder that is in use. A cluster without one writes
+      // nothing until its first backup.
       if (ownership.isOwner !== undefined) await ownership.check().catch(() => undefined);
       const { folders } = ownership;
       if (folders.length > this.#announcedCount) void this.#options.announce();
       this.#announcedCount = folders.length;
       this.keysFailure = await this.#saveKeys();
     } catch {
-      // The controller itself reports that it cannot read the catalog.
+      // Ignore the error: the backup controller itself reports an unreadable catalog.
     }
     this.#isMaintaining = false;
   }
 
   /**
-   * Applies the retention policy to the inherited backups, as if they were older backups of this
-   * cluster.
+   * Applies the retention policy to the backups inherited from replaced clusters, as if they were
+   * older backups of this cluster.
    */
   expireInherited(): void {
     this.#later(async () => {
@@ -110,7 +111,8 @@ export class FolderMaintenance {
   async #load(): Promise<void> {
     const { editor, store } = this.#ownership.own;
     const { backups } = await editor.load();
-    // A cluster that has inherited a folder owns one as well, also before its first backup.
+    // An owner file alone also marks the folder as in use: a cluster that has inherited backups
+    // claims its own folder before its first backup.
     const isUsed = editor.isStored || backups.length > 0 || (await readOwner(store)).owner;
     if (isUsed) await this.#ownership.check();
   }
@@ -121,7 +123,8 @@ export class FolderMaintenance {
     const rereads = nowMs >= this.#rereadMs;
     if (rereads) this.#rereadMs = nowMs + REREAD_KEYS_MS;
     for (const { store, newest } of this.#ownership.folders) {
-      // A failed read does not show that the folder is behind.
+      // Ignore a failure of this periodic re-check: a failed read does not mean that `keys.json` is
+      // out of date.
       if (rereads) await newest.save(true).catch(() => undefined);
       await newest.save().catch((error: Error) => {
         failure ??= `${store.location}: ${error.message}`;

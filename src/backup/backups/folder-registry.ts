@@ -75,9 +75,9 @@ export async function readOwner(
 }
 
 /**
- * True if this copy of the cluster was the last to write the `owner.json` of its own folder, or if
- * there is no owner. Read that file before the registry, because each token is written to the
- * registry first.
+ * True if this cluster, and not a clone of it, wrote the ownership token in `owner.json`, or if the
+ * folder has no owner. Read that file before the folder registry, because each token is written to
+ * the registry first.
  */
 export function knowsToken(
   { tokens }: BackupFolderRegistry,

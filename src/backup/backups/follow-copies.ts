@@ -25,7 +25,10 @@ interface Destination {
   findKeyHolders?(cluster: Cluster): Promise<readonly string[]>;
 }
 
-/** Shorter than the time that a command waits for its response. */
+/**
+ * The longest wait for backups and snapshots to pick up a change. It is shorter than the CLI's
+ * request timeout.
+ */
 const TIMEOUT_MS = 4_000;
 const POLL_MS = 200;
 
@@ -64,7 +67,8 @@ export function openDocumentCopies(
     ended.abort();
     const kept = new Map([...found.values()].flatMap((copies) => [...copies]));
     const pending = [...kept].flatMap(([location, why]) => (why ? [`${location} (${why})`] : []));
-    // A pending destination covers all folders in it.
+    // If a destination has not picked up the change yet, all folders inside it count as pending
+    // too.
     const isPending = (location: string) =>
       kept
         .entries()

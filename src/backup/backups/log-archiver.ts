@@ -26,12 +26,15 @@ export interface LogArchiverOptions {
 }
 
 /**
- * An idle cluster still makes a cut at this interval, which shows that nothing has happened until
- * then.
+ * An idle cluster still makes a consistent cut at this interval, so that the log archive shows that
+ * nothing happened up to that time.
  */
 const IDLE_CUT_MS = 30_000;
 const CUTS_PER_SEGMENT_MAX = 300;
-/** The most cuts that wait to be written. Beyond that, every second one is dropped. */
+/**
+ * The most consistent cuts that may wait to be written to the log archive. Beyond that, every
+ * second cut is dropped.
+ */
 const WAITING_CUTS_MAX = 3_600;
 /**
  * The most bytes of records, for all partitions and for one, that a segment holds inline instead of
@@ -39,11 +42,14 @@ const WAITING_CUTS_MAX = 3_600;
  */
 const INLINE_BYTES = 2 * 1024 * 1024;
 const PARTITION_INLINE_BYTES = 128 * 1024;
-/** A chain that ends further in the future than this was written by a node with a wrong clock. */
+/**
+ * If the log archive ends further in the future than this, a node with a wrong clock wrote it, and
+ * a new chain of segments starts.
+ */
 const AHEAD_MS_MAX = 60_000;
 /**
- * The longest that the archive waits for a replica that may have missing records, and that a
- * replica move waits for the archive.
+ * The longest that the log archiver waits for a replica that may still have the records it lacks.
+ * Also the longest that a replica move waits for the archiver.
  */
 export const ARCHIVE_WAIT_MS_MAX = 5 * 60_000;
 
@@ -70,8 +76,8 @@ export class LogArchiver {
   #missingSinceMs: number | undefined;
   readonly #failures: { cut?: string | undefined; write?: string | undefined } = {};
   /**
-   * The indexes up to which nodes may compact their logs. They lag one segment behind, since a cut
-   * may pass through a large record that the log has in parts.
+   * The index up to which each partition may compact its log. It lags one archive segment behind,
+   * since a cut may fall between the log entries of one large record.
    */
   releasedIndexes: readonly number[] | undefined;
   /** The reason why this archiver last abandoned a chain, if it has. */
@@ -111,7 +117,8 @@ export class LogArchiver {
     const nowMs = this.#host.clock.monotonicMs();
     if (this.#isWriting || this.#waiting.length === 0 || nowMs < this.#nextWriteMs) return;
     this.#isWriting = true;
-    // Ticks are not exact: one that is a little early must not lose its turn.
+    // Allow the next write after three quarters of the interval, so that a slightly early tick does
+    // not skip it.
     this.#nextWriteMs = nowMs + 0.75 * this.#options.intervalMs;
     await this.#attempt("write", () => this.#write());
     this.#isWriting = false;
@@ -137,7 +144,7 @@ export class LogArchiver {
     const isIdle =
       last !== undefined &&
       clock.monotonicMs() - last.madeMs < IDLE_CUT_MS &&
-      // The only record after the cut is the cut's own mark.
+      // A partition is idle if its only record since the last cut is the marker record of that cut.
       last.cut.indexes.every((index, partitionId) => applied[partitionId] === index + 1) &&
       last.documents === (await cutter.documents());
     if (isIdle) return;
@@ -176,7 +183,8 @@ export class LogArchiver {
       this.#giveUp(end, records);
     }
     const first = this.#waiting.at(-1) as CutWithDocuments;
-    // Chains sort by their numbers, also after a node with a wrong clock.
+    // A new chain's number must exceed that of the previous chain, even if a node with a wrong
+    // clock chose that number.
     const chain = Math.max(first.cut.number, (end?.chain ?? 0) + 1);
     await this.#put({ chain, segment: 0 }, { cuts: [first], records: [] });
   }
@@ -188,8 +196,8 @@ export class LogArchiver {
   }
 
   /**
-   * Has the replicas write the records of the next segment. Returns the reason instead if the chain
-   * cannot continue.
+   * Makes the replicas write the log records of the next archive segment. If those records are
+   * unavailable, returns the reason instead.
    */
   async #records(end: ArchivedCut, last: Cut): Promise<BackupPart[][] | MissingRecords> {
     const { number: cut, indexes, terms, timeMs } = end.cut;
@@ -210,7 +218,10 @@ export class LogArchiver {
     return missing.find(({ mayAppear }) => !mayAppear) ?? missing[0] ?? (answers as BackupPart[][]);
   }
 
-  /** Abandons a chain. Throws instead for as long as its missing records may still appear. */
+  /**
+   * Abandons the current chain of archive segments, which leaves a gap. Throws instead while a
+   * replica may still provide the missing records.
+   */
   #giveUp(end: ArchivedCut, { reason, mayAppear }: MissingRecords): void {
     const { clock, logger } = this.#host;
     this.#missingSinceMs ??= clock.monotonicMs();

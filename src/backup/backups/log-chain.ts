@@ -63,8 +63,8 @@ export interface FoundCut {
   /** The last cut at or before the requested time. */
   readonly found?: ArchivedCut;
   /**
-   * The next thing in the chain: a later cut, the end of the chain, or the error of a damaged
-   * segment.
+   * Tells what follows the found cut in the log archive: a later cut, the end of the chain of
+   * segments, or the error of a damaged segment.
    */
   readonly next: "later" | "end" | ServerError;
 }

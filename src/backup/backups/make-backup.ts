@@ -21,12 +21,12 @@ import { saveRecords } from "./save-records.ts";
 export interface MakeBackupOptions {
   readonly id: number;
   readonly name: string;
-  /** The backup whose parts are reused. */
+  /** The id of the previous backup, whose unchanged parts this incremental backup reuses. */
   readonly parentId: number | undefined;
-  /** The next segment of the archive, as of before the backup. */
+  /** The position of the log archive's next segment, taken before the backup started. */
   readonly log: ArchivePosition | undefined;
   readonly cutter: Cutter;
-  /** Set if the backup is made only because the archive has a gap. */
+  /** Set if the backup is made only because the log archive has a gap. */
   readonly isRepair: true | undefined;
   readonly signal: AbortSignal;
   /** Saves `keys.json`, and resolves with whether the cluster has any documents for that file. */
@@ -65,7 +65,7 @@ export async function makeBackup(
       return { index, image: [] as BackupPart[], records };
     }),
   );
-  // One image at a time on each node.
+  // Nodes work in parallel, and each writes one partition image at a time.
   await Promise.all(
     [...Map.groupBy(ids, (partitionId) => images[partitionId]?.nodeId ?? 0)].map(
       async ([nodeId, own]) => {

@@ -5,7 +5,8 @@ import { ARCHIVE_WAIT_MS_MAX } from "./log-archiver.ts";
 interface WaitingMove {
   readonly change: string;
   /**
-   * The index that the archive must reach. No remaining replica has started from a later snapshot.
+   * The log index that the archive must reach before the move. No remaining replica has started
+   * from a snapshot beyond this index.
    */
   readonly index: number;
   readonly untilMs: number;
@@ -19,7 +20,7 @@ export class MoveGate {
   /** The index up to which each partition's log is archived, as the controller last reported. */
   archived: readonly number[] = [];
   readonly #host: Pick<BackupHost, "clock" | "partitions">;
-  /** By partition. */
+  /** The replica moves that wait for the log archive, by partition. */
   readonly #moves = new Map<number, WaitingMove>();
 
   constructor(host: Pick<BackupHost, "clock" | "partitions">) {

@@ -75,15 +75,18 @@ export function hasOtherKeys(stored: Documents, own: Documents): boolean {
 }
 
 /**
- * Identifies a set of keys by its public key for receipts, which is created with the other keys and
- * never changes.
+ * Returns the id of a cluster's set of encryption keys: the public key for receipts, which is
+ * created with the other keys and never changes.
  */
 export function keysIdOf(documents: Documents): string | undefined {
   const found = documents.find(({ name }) => name === KEY_DOCUMENT);
   return found && decodeJson<{ readonly publicKey: string }>(found.contents).publicKey;
 }
 
-/** Returns the scopes whose keys are destroyed in a folder, but not in this cluster. */
+/**
+ * Returns the scopes whose encryption keys a backup folder lists as destroyed, but this cluster
+ * does not.
+ */
 export function findUndestroyed(stored: Documents, own: Documents): string[] {
   type KeyDocument = { readonly destroyed: readonly { readonly scope: string }[] };
   const scopesOf = (documents: Documents) => {
@@ -132,8 +135,8 @@ export class NewestDocumentsWriter {
     if (known.length === 0) return false;
     if (!isChecked && versionsOf(known) === this.#savedVersions) return true;
     const { object: before, documents: stored } = await readNewestDocuments(this.#store);
-    // Documents that are read after the stored copy are at least as new. Versions cannot show that,
-    // because recoveries reset them.
+    // Read the cluster's documents after `keys.json`, so that they are at least as new as that
+    // file. Version numbers cannot show this, because a recovery resets them.
     const latest = await readFollowedDocuments({ get: (name) => this.#metadata.getLatest(name) });
     if (hasOtherKeys(stored, latest)) {
       throw new Error(

@@ -25,7 +25,10 @@ import {
 
 const RENEW_MS = 20_000;
 const TOKEN_BYTES = 12;
-/** Several earlier tokens stay valid, because writes of previous controllers may still arrive. */
+/**
+ * The number of earlier ownership tokens that stay valid, because writes of previous controllers
+ * may still arrive.
+ */
 const TOKENS_KEPT = 16;
 const LOCATIONS_KEPT = 32;
 
@@ -49,7 +52,9 @@ export class FolderOwnership {
   #checkedMs = Number.NEGATIVE_INFINITY;
   #checking: Promise<void> | undefined;
   #isProbed = false;
-  /** The error with which the store refused the last token, if it did. */
+  /**
+   * The error of the last attempt to write an ownership token to the object store, if it failed.
+   */
   #refusal: unknown;
 
   constructor(host: BackupHost) {
@@ -124,7 +129,8 @@ export class FolderOwnership {
   async adopt(fingerprint: string): Promise<void> {
     const { root, cluster, logger } = this.#host;
     await this.require();
-    // Store a catalog, because nodes assume that their own folder is not mounted if it has none.
+    // Make sure that this cluster's own folder has a catalog. Without one, nodes would assume that
+    // the folder is not mounted.
     if (!this.own.editor.isStored) await this.own.editor.edit((catalog) => catalog);
     const named = folderOf(root, fingerprint);
     if ((await readCatalog(named)).catalog === undefined) {
@@ -138,8 +144,8 @@ export class FolderOwnership {
       (name) => name !== fingerprint && name !== this.own.fingerprint,
     );
     const taken: InheritedFolder[] = [];
-    // The named folder comes last, so that after an interruption its owner still tells the next
-    // controller which folders to take.
+    // Take over the requested folder last. After an interruption, its unchanged owner file still
+    // tells the next controller which other folders to take.
     for (const name of [...others, fingerprint]) {
       if (!owners.includes(await ownerOf(name))) continue;
       const store = folderOf(root, name);
@@ -169,8 +175,9 @@ export class FolderOwnership {
   }
 
   /**
-   * Creates a managed folder that renews the ownership token before each change of keys or access
-   * tokens is written. A disk from before that change, however recent, then cannot undo it.
+   * Creates a managed backup folder that renews the ownership token before it writes changed
+   * encryption keys or access tokens. A cluster that starts from an older disk then has an outdated
+   * ownership token, and cannot undo the change.
    */
   #manage(fingerprint: string): ManagedFolder {
     return new ManagedFolder(this.#host, fingerprint, async () => {
@@ -189,8 +196,8 @@ export class FolderOwnership {
     const startMs = clock.monotonicMs();
     const { owner, version } = await readOwner(store);
     const isKnown = knowsToken((await readFolderRegistry(cluster.metadata)).registry, owner);
-    // Do not renew while the folder is not mounted. It keeps its old token, which new tokens would
-    // push out of the registry.
+    // Do not renew the ownership token while the folder is not mounted. New tokens would push the
+    // token that the folder still holds out of the registry.
     const isMissing = this.isOwner && !owner && (await readCatalog(store)).catalog === undefined;
     if (isMissing) await this.#findInherited();
     else if (isKnown || isForced) {
@@ -201,7 +208,8 @@ export class FolderOwnership {
       this.#refusal = undefined;
       await this.#write(store, token, version).catch((error: unknown) => {
         this.#refusal = error;
-        // A store that is full still lets its owner remove backups.
+        // The current owner tolerates a failed renewal, so that it can still remove backups from a
+        // full store.
         if (owner === undefined || !isKnown || hasCode(error, "OBJECT_CHANGED")) throw error;
       });
       await this.#findInherited();
@@ -213,8 +221,8 @@ export class FolderOwnership {
   }
 
   /**
-   * Records the next token in the metadata. The token in the store stays valid until the next one
-   * has replaced it there.
+   * Records the next ownership token in the cluster's metadata. The token in the object store stays
+   * valid until the next token has replaced it.
    */
   #note(stored: string | undefined, next: string): Promise<void> {
     const { location } = this.own.store;
@@ -266,8 +274,9 @@ export class FolderOwnership {
       return "The original has changed its keys or tokens since the restore";
     }
     if (registry.keysDigest === undefined) {
-      // The restore may be long ago, and a source cluster that is still in use may be down for its
-      // upgrade.
+      // An earlier version made this restore, maybe long ago, and a source cluster that is still in
+      // use may just be down for its upgrade. So check whether both clusters have made backups
+      // since.
       const last = (await readCatalog(store)).catalog?.backups.at(-1);
       const [first] = this.own.editor.catalog.backups;
       if (last && first && last.id > first.id) return "Both have made backups side by side";

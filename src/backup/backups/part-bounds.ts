@@ -1,10 +1,10 @@
 import { crc32 } from "node:zlib";
 
 const KIB = 1024;
-/** A part of at least this size ends at the end of a table. */
+/** A backup part that has reached this size is closed at the next table boundary. */
 const TABLE_BYTES_MIN = 64 * KIB;
 const BYTES_MIN = 256 * KIB;
-/** The mean size of a part beyond `BYTES_MIN`. */
+/** The mean number of bytes by which a backup part grows beyond `BYTES_MIN`. */
 const BYTES_MEAN = 768 * KIB;
 const BYTES_MAX = 4096 * KIB;
 

@@ -35,7 +35,7 @@ export class PartSpool {
     if (this.#bytes > this.#bytesMax) await this.#spill();
   }
 
-  /** Each partition can be read once. */
+  /** Yields the parts of a partition. Call it only once for each partition. */
   async *take(partitionId: number): AsyncGenerator<Part> {
     if (this.#spilled.has(partitionId)) {
       const input = createReadStream(this.#pathOf(partitionId));

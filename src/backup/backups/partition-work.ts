@@ -26,7 +26,10 @@ interface IndexAndTerm {
 
 export interface RecordsRequest {
   readonly after: number;
-  /** The number of the cut at `after`, if the records have to continue from a cut. */
+  /**
+   * The number of the backup cut at the index `after`, if the log records have to continue from
+   * that cut.
+   */
   readonly cut?: number | undefined;
   readonly upTo: number;
   readonly isFollowed: boolean;
@@ -53,8 +56,8 @@ interface PartitionChoice {
 export interface ImageRequest extends PartitionChoice {
   readonly id: number;
   /**
-   * The index that `OPEN_IMAGE` returned. If that call was repeated, the node may hold a later
-   * image by now.
+   * The log index of the partition snapshot that `OPEN_IMAGE` took. If that call was retried, the
+   * node may hold a later snapshot by now.
    */
   readonly index: number;
   readonly known: readonly BackupPart[];
@@ -65,14 +68,17 @@ export interface ImageRequest extends PartitionChoice {
  * node has made a cut meanwhile.
  */
 export const MARK_CUT = new LeaderCall<number, IndexAndTerm & { readonly number: number }>("mark");
-/** Writes records to the store. */
+/** Asks a partition's leader to write a range of its log records to the object store. */
 export const SAVE_RECORDS = new LeaderCall<RecordsRequest, RecordsResponse>("records");
 /**
  * Like `SAVE_RECORDS`, but served by any node. A node without a replica of the partition responds
  * with null.
  */
 export const RECORDS_SERVICE = "backups.records";
-/** Takes an image for the backup with that id. The node keeps it for `IMAGE_SERVICE`. */
+/**
+ * Asks a partition's leader to take a snapshot for the backup with the given id. The node holds the
+ * snapshot until `IMAGE_SERVICE` writes it.
+ */
 export const OPEN_IMAGE = new LeaderCall<number, IndexAndTerm & { readonly nodeId: number }>(
   "open",
 );
@@ -80,7 +86,10 @@ export const IMAGE_SERVICE = "backups.image";
 
 const RECORDS_PART_BYTES = 4 * 1024 * 1024;
 const IMAGE_INLINE_BYTES = 1024;
-/** An image is dropped when the controller has not confirmed its backup for this long. */
+/**
+ * A node drops a partition snapshot when the controller has not confirmed for this long that its
+ * backup is still running.
+ */
 const IMAGE_LEASE_MS = 60_000;
 /** Caps the pause after a large row, so that a stopping node does not wait long. */
 const REST_MS_MAX = 1_000;
@@ -98,7 +107,7 @@ interface OpenImage {
  */
 export class PartitionBackupWorker {
   readonly #host: BackupHost;
-  /** By partition. */
+  /** The snapshots that are held open for a backup, by partition. */
   readonly #images = new Map<number, OpenImage>();
   readonly #running = new Set<Promise<unknown>>();
   /**

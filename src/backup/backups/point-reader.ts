@@ -23,15 +23,18 @@ import type { RestorePoint } from "./restore-point.ts";
 const SEGMENTS_AT_ONCE = 16;
 const PARTS_AT_ONCE = 4;
 
-/** The cut from which the records of a segment have to continue. */
+/**
+ * The consistent cut at which an archive segment begins. The segment's log records have to continue
+ * from it.
+ */
 interface Joint extends CutMark {
   readonly key: string;
   readonly timeMs: number;
 }
 
 /**
- * A part of the archive. The first part of each partition in a segment has the cut that it must
- * continue from.
+ * A piece of a partition's archived log. The first piece in each segment has `joint`, the cut from
+ * which its records must continue.
  */
 export type ArchivedPart = BackupPart & { readonly joint?: Joint };
 
@@ -72,15 +75,17 @@ export async function walkArchive(
     throw readableUntil(error, reached.timeMs);
   }
   const listed = documentsSchema.parse(decodeJson(await readPart(store, documents)));
-  // A cluster that got keys or tokens only later is restored with them.
+  // Use `keys.json` if it exists, even if the cluster got its encryption keys or access tokens only
+  // after the restore point.
   const isProtected = hasKeys || (await getObject(store, KEYS_KEY)) !== undefined;
   const keys = isProtected ? await readFile(store, KEYS_KEY, documentsSchema) : [];
   return combineDocuments(listed.map(decodeDocument), keys.map(decodeDocument));
 }
 
 /**
- * Reads the parts that `walkArchive` has listed for a partition, in order.
- * @throws ServerError `BACKUP_DAMAGED` if records of another history follow
+ * Reads the archived log parts that `walkArchive` has listed for a partition, in order.
+ * @throws ServerError `BACKUP_DAMAGED` if a segment does not continue the log history of the
+ *   segment before it
  */
 export async function* readArchived(
   store: ObjectStore,

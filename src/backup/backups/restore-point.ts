@@ -32,7 +32,8 @@ interface BackupFolder {
 /** Selects what to restore. Without a name and a time, it selects the newest moment. */
 export interface RestoreSelector {
   /**
-   * The name of a backup, or `latest`. A named backup without a time is restored to its own moment.
+   * The name of a backup, or `latest`. A named backup without `atMs` is restored as of the time
+   * when it was made.
    */
   readonly name?: string | undefined;
   readonly atMs?: number | undefined;
@@ -115,9 +116,9 @@ async function withOwner(folder: BackupFolder) {
 }
 
 /**
- * Searches the folders of one cluster and of the clusters that it has replaced. For a moment, the
- * newest folder that covers it wins. For a name, all matches are returned, since a name has to be
- * unique.
+ * Searches the backup folders of one cluster and of the clusters that it has replaced. For a point
+ * in time, the newest folder that covers it wins. For a backup name, all matches are returned, so
+ * that the caller can refuse an ambiguous name.
  */
 async function findAmongHeirs(
   folders: readonly Awaited<ReturnType<typeof withOwner>>[],
@@ -152,7 +153,8 @@ async function findPoint(
 ): Promise<RestorePoint | undefined> {
   const named = catalog.backups.filter(({ summary }) => name === "latest" || summary.name === name);
   const isEarlier = (entry: CatalogEntry) => atMs === undefined || timeOf(entry) <= atMs;
-  // People copy times without their milliseconds.
+  // A requested time also selects a backup from the same second, since people copy times without
+  // their milliseconds.
   const isMeant = (entry: CatalogEntry) => timeOf(entry) - (timeOf(entry) % 1_000) === atMs;
   // A backup that was made while archiving failed has no position in the archive, but an earlier
   // backup may have one.

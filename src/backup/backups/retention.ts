@@ -30,9 +30,9 @@ export function findExpired(
   nowMs: number,
 ): readonly CatalogEntry[] {
   const isOld = ({ summary }: CatalogEntry) => Date.parse(summary.time) <= nowMs - (keptMs ?? 0);
-  // The newest backup beyond the retention period stays, because the period starts from it. If it
-  // has no position in the archive, the last backup that has one stays, so that later moments
-  // remain reachable.
+  // Keep the newest backup that is older than the retention period, since a restore to the start of
+  // the period needs it. If the log archive does not continue from that backup, keep the last older
+  // backup from which it does.
   const isBase = (entry: CatalogEntry) => isOld(entry) && entry.log !== undefined;
   const begins = archiveIntervalMs !== undefined && backups.some(isBase) ? isBase : isOld;
   const byAge = keptMs === undefined ? backups.length : backups.findLastIndex(begins);
@@ -71,7 +71,7 @@ export async function removeBackup(
 ): Promise<void> {
   const manifest = await findManifest(store, manifestKey(id));
   const keys = new Set(manifest && keysOf(partsOf(manifest)));
-  // An attempt that has failed has parts, and no manifest.
+  // A failed backup has no manifest, so find its parts by listing.
   for (const folder of manifest === undefined ? await store.listFolders(PARTS_FOLDER) : []) {
     for (const { key } of await store.list(partsPrefix(folder, id))) keys.add(key);
   }
@@ -96,7 +96,8 @@ export async function removeLog(
   const chains = await listChains(store);
   for (const chain of chains) {
     const first = backups.find(({ log }) => log?.chain === chain)?.log?.segment;
-    // The first backup of the newest chain may still be running.
+    // Keep the newest chain of segments even if no backup refers to it, since its first backup may
+    // still be running.
     if (first === undefined && isGrowing && chain === chains.at(-1)) continue;
     const keptFrom = first === undefined ? Number.POSITIVE_INFINITY : first - 1;
     for (const folder of await store.listFolders(`${LOG_FOLDER}/${chain}`)) {

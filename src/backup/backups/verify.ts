@@ -9,7 +9,7 @@ import type { RestorePoint } from "./restore-point.ts";
 
 export interface VerifyProgress {
   readonly bytes: number;
-  /** Grows while the archived log is read. */
+  /** The bytes to verify, as far as known. The total grows while the archived log is read. */
   readonly totalBytes: number;
 }
 

@@ -53,7 +53,7 @@ export function readRows(body: Uint8Array): readonly ImportedRow[] {
   }
 }
 
-/** Returns the partition key of an imported row, or of a row's name. */
+/** Returns the partition key of an imported row, or of the key that identifies such a row. */
 export function partitionKeyOfRow(
   row: { readonly instance: string } | { readonly id: InvocationId },
 ): bigint {

@@ -17,7 +17,10 @@ import { partitionKeyOfRow, readRows } from "./check-rows.ts";
 import { digestOf, readRow } from "./row-digest.ts";
 
 const DIGESTS_INSPECTOR = "import.digests";
-/** A record is applied again for each row that it has to load, so it must not have many. */
+/**
+ * The most imported rows in one log record. The state machine retries a record for each row that it
+ * has to load from storage, so the number must be small.
+ */
 const RECORD_ROWS_MAX = 128;
 
 interface ImportParts {

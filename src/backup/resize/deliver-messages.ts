@@ -1,7 +1,7 @@
 /**
- * Empties the outboxes before rows move. A message does not name its sender, so it cannot be
- * assigned to a new partition. In any other outbox, a later message of its sender could overtake
- * it.
+ * Delivers all messages between partitions before a resize moves rows. A message does not name its
+ * sender, so it cannot be assigned to the sender's new partition. In any other outbox, a later
+ * message of the same sender could overtake it.
  */
 
 import { messageBytesOf } from "#core/records/command-kinds";
@@ -21,7 +21,10 @@ const UNWRITTEN_BYTES_MAX = 8 * 1024 * 1024;
 const MESSAGE_BYTES = 4_096;
 
 export interface DeliveryOptions {
-  /** A position above all old logs. All messages share it, as the messages of one record do. */
+  /**
+   * The log position at which all messages are applied, as if they came from one log record. It is
+   * above all positions of the old logs.
+   */
   readonly position: RecordPosition;
   readonly timeMs: number;
   readonly signal: AbortSignal | undefined;

@@ -6,9 +6,9 @@ import { prefixOf } from "#runtime/partition-store/tables/row-layout";
 import type { RowTransfer } from "./transfer.ts";
 
 /**
- * Keeps the time since which writes have been tracked, so that the objects' idle time keeps
- * counting. The first leader adds the rest from the rules, and scans the objects to rebuild the
- * queue and the index.
+ * Merges the old partitions' catalogues of services whose objects expire. It keeps the time since
+ * which writes have been tracked, so that idle times keep counting. The new partition's first
+ * leader adds the rest from the rules, and rebuilds the expiry queue and the object index.
  */
 export async function mergeCatalogue(transfer: RowTransfer, target: number): Promise<void> {
   const sources = transfer.sourcesOf(target);
@@ -20,8 +20,8 @@ export async function mergeCatalogue(transfer: RowTransfer, target: number): Pro
     }
   }
   for (const [name, rows] of found) {
-    // The rule had not reached all source partitions, so idle time counts from when it reaches the
-    // new one.
+    // Skip a service whose expiry rule had not reached all source partitions. Its objects' idle
+    // time then counts from when the rule reaches the new partition.
     if (rows.length < sources.length) continue;
     const merged: CataloguedService = {
       expiresAfterMs: Math.max(...rows.map((row) => row.expiresAfterMs ?? 0)),

@@ -40,11 +40,11 @@ export interface FeedDestinations {
 
 /** The feed of the old partitions. */
 export interface OldChangeFeed {
-  /** The head with the latest settings. */
+  /** The change feed's header row from the partition that has the latest settings. */
   readonly latest: ChangeLogHead;
   /**
-   * The heads by partition. A partition that had not received this feed's settings yet is left out,
-   * as its changes would be discarded.
+   * The change feed's header row in each partition. A partition that had not received this feed's
+   * settings yet is left out, as its changes would be discarded.
    */
   readonly heads: ReadonlyMap<number, ChangeLogHead>;
   /** The highest number of any change. */
@@ -88,8 +88,8 @@ export async function readFeed(
 }
 
 /**
- * The resize is refused, because a position cannot express that changes are missing in the middle
- * of a partition.
+ * Builds the error that refuses a resize because a feed destination has lost changes. A feed
+ * position cannot express a gap in the middle of a partition.
  */
 function hasLost(destination: string): ServerError {
   const field = "worker.snapshots.restore-partitions";

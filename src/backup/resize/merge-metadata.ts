@@ -13,7 +13,10 @@ import {
  */
 const OUTDATED: PartitionRule = { kind: "pause", path: QUEUE_MARK };
 
-/** The return type requires every field, so that a new field needs an explicit decision here. */
+/**
+ * Builds a new partition's metadata from that of its source partitions. The return type requires
+ * every field, so that a new field needs an explicit decision here.
+ */
 export function mergePartitionMetadata(
   sources: readonly PartitionMetadata[],
   { appliedIndex, sequence }: Pick<PartitionMetadata, "appliedIndex" | "sequence">,
@@ -27,7 +30,8 @@ export function mergePartitionMetadata(
     sequence,
     outboxSequence: 0,
     outboxTruncatedTo: 0,
-    // A cut is a position in the old log. The new cluster makes its own backups.
+    // Drop the last backup cut, which is a position in the old log. The new cluster makes its own
+    // backups.
     cut: undefined,
     rules: mergeRules(sources.map(({ rules }) => rules)),
     schedulesCalledUpToMs: called.length === 0 ? undefined : Math.max(...called),
@@ -36,8 +40,9 @@ export function mergePartitionMetadata(
 }
 
 /**
- * The rule lists differ if a change had not reached all partitions at the cut. Their union then
- * applies until the leader proposes the current list, which starts the waiters that it unblocks.
+ * Merges the rule lists of the source partitions, which differ if a change had not reached all of
+ * them at the time of the backup. Their union then applies until the leader proposes the current
+ * list, which starts the waiting calls that it unblocks.
  */
 function mergeRules(ruleLists: readonly (readonly PartitionRule[])[]): readonly PartitionRule[] {
   const [first = []] = ruleLists;

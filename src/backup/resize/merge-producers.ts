@@ -48,8 +48,8 @@ export async function mergeProducers(transfer: RowTransfer, target: number): Pro
 }
 
 /**
- * Merges the rows of the latest epoch. Returns undefined if any partition shows that the
- * subscription was deleted.
+ * Merges the old partitions' offset rows of one subscription, using only its latest epoch. Returns
+ * undefined if any partition shows that the subscription was deleted.
  */
 function mergeRows(shares: readonly Share[], id: string): ProducerRow | undefined {
   const epoch = Math.max(...shares.map(({ rows }) => rows.get(id)?.epoch ?? 0));
@@ -64,7 +64,8 @@ function mergeRows(shares: readonly Share[], id: string): ProducerRow | undefine
     const ranges = parts.flatMap((part) => rangesOf(part.keys, findLike(part.streams, latest)));
     return { ...latest, behind: ranges.filter(({ nextOffset }) => nextOffset <= latest.offset) };
   });
-  // A restored source resumes from the lowest offset up to which any partition is complete.
+  // After the restore, a subscription resumes from the lowest of the offsets up to which the old
+  // partitions have all ingested records.
   const lowWatermarks = latestOfEach(parts.flatMap((part) => part.floors)).flatMap((latest) => {
     const offsets = parts.flatMap(
       (part) =>
@@ -75,7 +76,7 @@ function mergeRows(shares: readonly Share[], id: string): ProducerRow | undefine
   return { epoch, streams, floors: lowWatermarks };
 }
 
-/** For each stream, the highest mark of its latest generation. */
+/** Returns the highest offset of each source stream, within that stream's latest generation. */
 function latestOfEach(marks: readonly SourceStreamOffset[]): readonly SourceStreamOffset[] {
   const rising = marks.toSorted(
     (left, right) => left.generation - right.generation || left.offset - right.offset,

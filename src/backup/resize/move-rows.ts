@@ -24,9 +24,9 @@ import { readTimerKey } from "#runtime/partition-store/rows/timer-keys";
 import type { RowTransfer } from "./transfer.ts";
 
 /**
- * A function returns the partition key of a row, which then moves unchanged. Other modules build
- * the `merged` tables. `with-owner` rows move with the row that refers to them. The new cluster
- * does not need `dropped` tables.
+ * Says what a resize does with a table. A function returns the partition key by which a row moves
+ * unchanged. `merged`: another module builds the table. `with-owner`: a row moves with the row that
+ * refers to it. `dropped`: the new cluster does not need the table.
  */
 type TableRule = ((row: KeyValueRow) => bigint) | "merged" | "with-owner" | "dropped";
 
@@ -36,7 +36,8 @@ const RULES: Readonly<Record<keyof typeof TABLES, TableRule>> = {
   event: byKey,
   invoked: byKey,
   instance: byKey,
-  // A queue belongs to one partition key, so all its sequence numbers come from one old partition.
+  // An inbox belongs to one partition key, so all its sequence numbers come from one old partition
+  // and need no change.
   inbox: byKey,
   limitWaiter: ({ value }) => partitionKeyOf(decode(limitWaiterCodec, value).invocationId),
   state: byKey,
@@ -68,7 +69,7 @@ const RULES: Readonly<Record<keyof typeof TABLES, TableRule>> = {
   objectValues: "dropped",
   objectEntry: "dropped",
   objectQueue: "dropped",
-  // All messages have been delivered.
+  // The outboxes are empty, since all messages between partitions are delivered before rows move.
   outbox: "dropped",
   deduplication: "dropped",
   // These tables detect retried requests from nodes of the old cluster, which cannot reach the new
@@ -82,7 +83,10 @@ function byKey({ key }: KeyValueRow): bigint {
   return new DataView(key.buffer, key.byteOffset).getBigUint64(TABLE_PREFIX_BYTES);
 }
 
-/** The coordinator of a limit is the partition of the scope with the limit's name. */
+/**
+ * Returns the partition key of a limit's row. A limit is coordinated by the partition that would
+ * own a scope with the limit's name.
+ */
 function byLimit({ key }: KeyValueRow): bigint {
   const [name = ""] = readTextKey(key.subarray(TABLE_PREFIX_BYTES)).split("/");
   return scopePartitionKey(name);
@@ -95,14 +99,20 @@ function byTimer({ key }: KeyValueRow): bigint {
   return partitionKeyOf(timer.kind === "schedule" ? timer.scheduleId : timer.invocationId);
 }
 
-/** The audit log is in the partition of the key 0. */
+/** Returns the partition key 0, whose partition holds the audit log. */
 function firstKey(): bigint {
   return 0n;
 }
 
-/** Moves the rows that have a partition key, and gives their pages of sinks new numbers. */
+/**
+ * Moves the rows that have a partition key to their new partitions. It also moves and renumbers the
+ * pages that list a row's waiting callers.
+ */
 export class RowMover {
-  /** The highest sequence number of any inbox entry, waiter or page, in any partition. */
+  /**
+   * The highest sequence number, in any partition, of an inbox entry, a call that waits for a
+   * limit, or a page of waiting callers.
+   */
   sequence: number;
   readonly #transfer: RowTransfer;
 
@@ -126,7 +136,10 @@ export class RowMover {
     }
   }
 
-  /** Moves the pages of sinks that a row refers to, and returns the row's updated value. */
+  /**
+   * Moves the pages of waiting callers that an invocation or promise refers to, and returns its row
+   * value with the new page numbers.
+   */
   async #withPages(route: Route, table: number, { value }: KeyValueRow): Promise<Uint8Array> {
     if (table === TABLES.promise) {
       const promise = decode(promiseCodec, value);

@@ -43,8 +43,8 @@ export interface ResizeOptions {
  */
 export function resizeSeed(seed: ClusterSeed, options: ResizeOptions): ClusterSeed {
   const { partitionCount } = options;
-  // The new logs start above all old indexes and terms, which rows still contain in tokens, runs
-  // and waiting requests.
+  // Start the new logs above all old indexes and terms, since stored rows still contain old log
+  // positions in tokens, runs and waiting requests.
   const index = seed.partitions.reduce((highest, each) => Math.max(highest, each.index), 0) + 1;
   const term = seed.partitions.reduce((highest, each) => Math.max(highest, each.term), 1);
   let resized: Promise<ScratchEngine> | undefined;

@@ -3,8 +3,8 @@ import { createScanner, type PartitionHost } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 
 /**
- * Counts the contents of a cluster. It scans the tables directly, because SQL limits the rows of a
- * query.
+ * Counts the invocations, state keys and other items of a restored cluster. It scans the tables
+ * directly, because SQL limits the rows of a query.
  */
 export async function countContents(
   host: PartitionHost,

@@ -9,14 +9,14 @@ import { shortenText } from "#core/model/index";
 import { suggestKey } from "#platform/config/index";
 import type { SchemaRegistry, SchemaView } from "#runtime/schema/index";
 
-/** This document exists for as long as the cluster is paused. */
+/** The name of the metadata document that exists for as long as the cluster is paused. */
 export const PAUSE_DOCUMENT = "operation/pause";
 const PAUSE_SERVICE = "cluster.held";
 const RELEASE_SERVICE = "cluster.release";
 const RELEASE_SOME_SERVICE = "cluster.releaseServices";
-/** A refusal repeats at most this many characters of a name. */
+/** An error message quotes at most this many characters of a service name. */
 const NAME_LENGTH_MAX = 100;
-/** The most attempts to change the document while other requests change it concurrently. */
+/** The most attempts to change the pause document while other requests change it concurrently. */
 const TRIES_MAX = 5;
 
 /**
@@ -38,7 +38,7 @@ export interface PauseRecord {
   readonly import?: ImportProgress | undefined;
 }
 
-/** Makes the document that lets a restored cluster begin paused. */
+/** Builds the metadata document that makes a restored cluster start paused. */
 export function pauseDocument(
   reason: PauseReason,
   nowMs: number,
@@ -50,7 +50,8 @@ export function pauseDocument(
 /**
  * This node's view of whether the cluster is paused, and of the services that run anyway.
  *
- * A restore writes the document before the partition table, so every node with a replica has it.
+ * A restore writes the pause document before the partition table, so every node with a replica sees
+ * the pause.
  */
 export class ClusterPause {
   #record: PauseRecord | undefined;
@@ -126,8 +127,8 @@ export function registerResumeServices(
     const { wasPaused } = await resume(metadata, () => undefined);
     return encodeJson({ wasPaused } satisfies ClusterResumeReply);
   });
-  // This is a separate service, because earlier versions would ignore the names and resume
-  // everything.
+  // Resuming single services is a separate RPC, because earlier versions would ignore the service
+  // names and resume everything.
   calls.register(RELEASE_SOME_SERVICE, async (payload) => {
     const schema = await registry.latest();
     const names = checkNames(decodeJson<{ services?: unknown } | null>(payload)?.services, schema);
@@ -169,7 +170,10 @@ export async function readPause(metadata: Metadata): Promise<PauseRecord | undef
   return document && recordOf(document.contents);
 }
 
-/** Writes the document, or removes it if the change returns undefined. */
+/**
+ * Applies `change` to the pause document. If `change` returns undefined, removes the document,
+ * which ends the pause.
+ */
 export async function changePause(
   metadata: Metadata,
   change: (present: PauseRecord | undefined) => PauseRecord | undefined,

@@ -8,16 +8,18 @@ import type { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
 
 const REPORT_SERVICE = "cluster.restored";
 /**
- * The longest that the response waits for the search. After that it reports the search's progress.
+ * The longest that the report waits for the search for invocations that the restore has left stuck.
+ * After that, it reports the search's progress.
  */
 const SEARCH_WAIT_MS = 1_000;
 /** The most invocation ids in the report. The list of invocations shows all of them. */
 const NAMED_MAX = 10;
 
 /**
- * Serves `cluster.restored`, which reports the source of the restore and the waits that it has
- * lost.
- * @param readNotes returns sentences about the state that features have inherited
+ * Serves `cluster.restored`, which reports what the cluster was restored from, and the invocations
+ * that wait for something that the restore has lost.
+ * @param readNotes returns notes for the operator about state that features have taken over from
+ *   the source cluster
  */
 export function registerRestoreReport(
   { calls, metadata }: Pick<Cluster, "calls" | "metadata">,

@@ -23,7 +23,8 @@ export function resized(
   let openCount = 0;
   const openScratch = async (name: string): Promise<ScratchEngine> => {
     const folder = join(root, name);
-    // Each row is written once, and read once from a snapshot.
+    // Do not store large values separately: this temporary engine writes each row once, and reads
+    // it once from a snapshot.
     const settings = { onFull, separatesLargeValues: false };
     const engine = (await scratch?.openEngine(folder, settings)) ?? new MemoryEngine();
     openCount++;

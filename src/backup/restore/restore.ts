@@ -21,7 +21,10 @@ import { pauseDocument } from "./pause.ts";
 import { scratchFolderOf } from "./scratch-folder.ts";
 import { seedAfterLoss } from "./seed-after-loss.ts";
 
-/** The spool is in the node's own scratch folder, since other nodes may share the base folder. */
+/**
+ * The folder for lists of archive parts that do not fit into memory. It is inside the node's own
+ * scratch folder, since other nodes may share the base folder.
+ */
 const SPOOL_FOLDER = "spool";
 const UNCOMPARED =
   "Restoring the last backup, although the snapshots may be newer: they cannot be read. To " +
@@ -35,7 +38,10 @@ export class NodeRestore implements SeedSource {
     this.#options = options;
   }
 
-  /** The images are read later, from stores that stay open until `close`. */
+  /**
+   * Chooses the backup or the snapshots to restore. Their data is read later, from object stores
+   * that stay open until `close`.
+   */
   async find(): Promise<ClusterSeed> {
     const { restoreBackup: name, restoreAtMs: atMs } = this.#options.configuration.snapshots;
     const backups = this.#open("backup");
@@ -66,8 +72,8 @@ export class NodeRestore implements SeedSource {
     const { configuration } = this.#options;
     const destination = configuration.snapshots.restoreFrom ?? configuration[section].destination;
     if (destination === undefined) return undefined;
-    // `restore-from` may hold both backups and snapshots, and its credentials may be in either
-    // section.
+    // `restore-from` may hold both backups and snapshots, so its credentials may be in the `backup`
+    // or the `snapshots` section of the configuration.
     const hasKeys = Object.entries(configuration.snapshots).some(
       ([key, value]) => key.startsWith("aws") && value,
     );
@@ -81,7 +87,8 @@ export class NodeRestore implements SeedSource {
   async #newerBackup(backups: ObjectStore, snapshots: ObjectStore) {
     const point = await chooseRestorePoint(backups, {}).catch((error: unknown) => {
       if (hasCode(error, "BACKUP_NOT_FOUND")) return undefined;
-      // Snapshots can be restored without the right to list.
+      // If no backup destination is configured, ignore a refused search for backups: restoring
+      // snapshots needs no list permission.
       const isSetUp = this.#options.configuration.backup.destination !== undefined;
       if (hasCode(error, "OBJECT_STORE_REFUSED") && !isSetUp) return undefined;
       throw error;
@@ -89,7 +96,7 @@ export class NodeRestore implements SeedSource {
     if (point === undefined) return undefined;
     for (let partitionId = 0; partitionId < point.manifest.partitions.length; partitionId++) {
       const found = await findLatest(snapshots, partitionId).catch((error: unknown) => {
-        // A backup has to be usable while the store of the snapshots is down.
+        // Only warn, so that a backup can be restored while the snapshots' object store is down.
         this.#options.logger.warn(UNCOMPARED, { partition: partitionId, error });
         return undefined;
       });

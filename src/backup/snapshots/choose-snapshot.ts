@@ -9,7 +9,10 @@ import { isNewer, positionOf } from "./snapshot-order.ts";
 export interface SnapshotChoiceOptions {
   readonly store: ObjectStore;
   readonly partitionId: number;
-  /** Filters the snapshots when they have to be found by listing, instead of from `latest.json`. */
+  /**
+   * Filters the snapshots if they are found by listing the store instead of by reading
+   * `latest.json`.
+   */
   isWanted(metadata: SnapshotMetadata): boolean;
   /** @throws ServerError `SNAPSHOT_MISMATCH` for a snapshot that does not fit the others */
   check(metadata: SnapshotMetadata): void;

@@ -51,7 +51,8 @@ export class ClusterArchive implements ExportArchive {
   }
 
   /**
-   * Retries in another folder if another cluster has taken over this one, as earlier versions did.
+   * Runs `work`, and retries it in a new folder if another cluster has taken over the current
+   * folder. Clusters of earlier versions do that.
    */
   async #retryInOtherFolder<T>(work: () => Promise<T>): Promise<T> {
     try {

@@ -13,7 +13,10 @@ import {
   encodeFile,
 } from "./snapshot-format.ts";
 
-/** The prefix of the product's documents. The other documents describe the cluster's nodes. */
+/**
+ * The name prefix of the metadata documents that a restore needs, such as services and rules. The
+ * other documents describe the cluster's nodes.
+ */
 const DOCUMENT_PREFIX = "schema/";
 
 export interface DocumentBackupOptions {
@@ -50,9 +53,10 @@ export class DocumentBackup {
   }
 
   /**
-   * Writes the documents, if they have changed since this node has written them.
+   * Writes the metadata documents to `cluster.json`, if they have changed since this node last
+   * wrote them.
    *
-   * @param isChecked writes them in any case
+   * @param isChecked writes them even if they are unchanged
    * @throws ServerError the store's error
    */
   async write(
@@ -64,7 +68,8 @@ export class DocumentBackup {
     if (state === this.#written && !isChecked) return;
     const before = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);
     if (before !== undefined && !this.#isOwn(before.bytes)) {
-      // Another cluster has taken over the folder, as earlier versions did. Move to another folder.
+      // Another cluster has taken over the folder, which clusters of earlier versions do. Forget
+      // the folder, so that the next write claims another.
       folder.forget();
       return;
     }
@@ -106,8 +111,8 @@ export class DocumentBackup {
 }
 
 /**
- * Reads a consistent set of all documents, by repeating until no version changes. The registry
- * refers to other documents, which its next change may delete.
+ * Reads a consistent set of the metadata documents, by repeating the read until no version changes.
+ * The deployment registry refers to other documents, which its next change may delete.
  */
 export async function readDocuments(
   metadata: Pick<Metadata, "list" | "get">,

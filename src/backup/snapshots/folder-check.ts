@@ -11,7 +11,7 @@ export interface FolderCheckOptions {
   folder(): Promise<ObjectStore>;
   /** Other nodes that may lead partitions, and are up. */
   otherNodes(): readonly number[];
-  /** True on the one node that checks the others. */
+  /** True on the one node that checks where the other nodes export their snapshots. */
   isAsking(): boolean;
 }
 
@@ -33,7 +33,10 @@ const FOLDER_SERVICE = "snapshots.folder";
 const LIST_SERVICE = "snapshots.list";
 const CHECK_MS = 10_000;
 const CALL_TIMEOUT_MS = 10_000;
-/** The number of consecutive checks that must find a difference, since the file may be changing. */
+/**
+ * The number of consecutive checks in which a node must see another version of `cluster.json`
+ * before it is reported, since the file may be changing.
+ */
 const CHECKS_MIN = 2;
 
 /**

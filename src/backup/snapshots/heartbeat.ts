@@ -14,7 +14,7 @@ export interface HeartbeatOptions {
    * the heartbeat too.
    */
   inherited?(): readonly ObjectStore[];
-  /** True on the one node that writes. */
+  /** True on the one node that writes the cluster's heartbeat. */
   isWriting(): boolean;
 }
 
@@ -57,8 +57,8 @@ export class Heartbeat {
   }
 
   /**
-   * Writes a heartbeat unless this node already has. Called once there is something to restore
-   * from.
+   * Writes a heartbeat, unless this node has already written one. Called once the folder has a
+   * snapshot or backup to restore from.
    */
   async announce(): Promise<void> {
     if (!this.#hasBeaten) await this.#beat();
@@ -140,8 +140,8 @@ export async function observeHeartbeat(
 }
 
 /**
- * The opposite of `isStillWorking`. It returns without waiting if the heartbeat is unchanged since
- * `before`, and that was long enough ago.
+ * True if the cluster that wrote this folder has stopped. If the heartbeat is unchanged since
+ * `before`, and that was long enough ago, it returns without waiting for another heartbeat.
  */
 export async function hasStopped(
   store: ObjectStore,

@@ -70,7 +70,8 @@ export async function* readImageParts(
   const whole = createHash("sha256");
   const fetch = (part: ImagePart | undefined) => {
     const fetched = part && readPart(store, `${folder}/${part.name}`, part);
-    // Awaited below, unless the reader has given up by then.
+    // Avoid an unhandled rejection: the prefetch is awaited below, unless the reader has stopped by
+    // then.
     fetched?.catch(() => undefined);
     return fetched;
   };

@@ -21,7 +21,7 @@ import {
 } from "./snapshot-format.ts";
 
 export interface RestoreOptions {
-  /** A restore only reads from this store. */
+  /** The object store that holds the snapshots. A restore never writes to it. */
   readonly store: ObjectStore;
   /**
    * True if `restore-from` names the store. The cluster there is then restored whatever its name.
@@ -96,7 +96,8 @@ export async function readSeed(given: RestoreOptions): Promise<RestoredSeed> {
   return {
     origin: cluster.cluster_fingerprint,
     partitionCount,
-    // Read this after the images, since only then is it certain which snapshots are used.
+    // Callers read `documents` after the images, since only then is it certain which snapshots the
+    // restore report has to name.
     get documents() {
       const report = encodeReport(store.location, partitions);
       return report === undefined ? documents : [...documents, report];

@@ -32,7 +32,10 @@ export interface RestoredPartition {
   readonly chosen: ChosenSnapshot;
 }
 
-/** Makes the document; undefined if no partition has a snapshot. */
+/**
+ * Builds the metadata document with the restore report. Returns undefined if no partition has a
+ * snapshot.
+ */
 export function encodeReport(
   location: string,
   partitions: readonly RestoredPartition[],
@@ -54,7 +57,9 @@ export function encodeReport(
   return { name: REPORT_DOCUMENT, contents: encodeJson(report) };
 }
 
-/** Reads the document; undefined if a later version has written it in another form. */
+/**
+ * Decodes the restore report. Returns undefined if a later version has written it in another form.
+ */
 export function decodeReport(contents: Uint8Array): RestoreReport | undefined {
   return reportSchema.safeParse(decodeJson(contents)).data;
 }

@@ -22,7 +22,10 @@ import { isNewer, positionOf } from "./snapshot-order.ts";
 export interface ArchiveIdentity {
   readonly clusterName: string;
   readonly clusterFingerprint: bigint;
-  /** Cluster whose snapshots this one replaces; see `ORIGIN_DOCUMENT`. */
+  /**
+   * The fingerprint of the cluster whose snapshots this cluster may overwrite, because it was
+   * restored from them; see `ORIGIN_DOCUMENT`.
+   */
   readonly restoredFrom: bigint | undefined;
   readonly nodeName: string;
 }
@@ -204,7 +207,7 @@ export class SnapshotArchive {
         return this.#removeNamed(before, kept);
       });
     } catch (error) {
-      // The next export finds these snapshots again.
+      // Only warn: the next export finds the old snapshots again, and retries their removal.
       this.#options.logger.warn("Could not remove old snapshots", {
         partition: latest.partition_id,
         error,

@@ -35,7 +35,10 @@ export interface SnapshotExporterOptions {
   readonly triggers: ExportTriggers;
   readonly concurrencyMax: number;
   partitions(): readonly ExportedPartition[];
-  /** Called every `DOCUMENT_ROUNDS` rounds on the node that leads partition 0. */
+  /**
+   * Saves the metadata documents to `cluster.json`. Called every `DOCUMENT_ROUNDS` seconds on the
+   * node that leads partition 0.
+   */
   saveDocuments(): Promise<void>;
   /** True while automatic exports are paused. */
   isPaused?(): boolean;
@@ -61,7 +64,10 @@ interface PartitionState {
   latest: LatestSnapshot | undefined;
   /** Index up to which snapshots cover the log. */
   archivedIndex: number;
-  /** Records and time are counted from here. */
+  /**
+   * The log index from which records are counted towards the next automatic snapshot. `sinceMs` is
+   * the same for time.
+   */
   sinceIndex: number;
   sinceMs: number;
   /** The fraction by which the interval is lengthened. */
@@ -70,7 +76,10 @@ interface PartitionState {
   failures: number;
   /** The error message of the last attempt, if it failed. */
   failure: string | undefined;
-  /** A monotonic time, since the wall clock may be adjusted. */
+  /**
+   * The earliest time at which a failed export is retried. It is on the monotonic clock, since the
+   * wall clock may be adjusted.
+   */
   retryAtMs: number;
 }
 
@@ -83,7 +92,7 @@ const BACKOFF = { firstMs: 5_000, maxMs: 5 * 60_000 };
 const JITTER_MAX = 0.1;
 /** A due snapshot counts as late after this many intervals, whatever the cause. */
 const LATE_INTERVALS = 2;
-/** The number of rounds between two checks for changed documents. */
+/** The number of one-second rounds between two checks for changed metadata documents. */
 const DOCUMENT_ROUNDS = 10;
 
 /**
@@ -359,9 +368,10 @@ export class SnapshotExporter {
 }
 
 /**
- * False for a snapshot of a history that was abandoned after most replicas were lost. Such a
- * snapshot covers nothing of the log. After a recovery by an earlier version, it is recognised by
- * an index that the leader has not reached.
+ * True if a snapshot belongs to the partition's current log history. A recovery after the loss of
+ * most replicas abandons the old history, whose snapshots then cover nothing of the log. If an
+ * earlier version made the recovery, such a snapshot is recognised by an index that the leader has
+ * not reached.
  */
 function isOfHistory(
   latest: LatestSnapshot,

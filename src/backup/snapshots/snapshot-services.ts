@@ -31,7 +31,7 @@ type ExportRequest = ReturnType<typeof exportRequestOf>;
 
 const CREATE_SERVICE = "snapshots.create";
 const LIST_SERVICE = "snapshots.list";
-/** Called on the node that leads a partition. */
+/** The RPC that makes a partition's leader export a snapshot. */
 const EXPORT_SERVICE = "snapshots.export";
 /** The most partitions that one request exports or reads concurrently. */
 const CONCURRENCY_MAX = 4;
@@ -124,7 +124,7 @@ export class SnapshotServices {
     const { partitionId, minIndex, trimLog: isTrimmed } = exportRequestOf(request);
     if (minIndex !== undefined) await this.#whenApplied(partitionId, minIndex);
     let latest = await exporter.export(partitionId);
-    // The export that was under way may have begun too early.
+    // Export again if the call joined a running export that began before `minIndex` was applied.
     if (latest.min_applied_lsn < (minIndex ?? 0)) latest = await exporter.export(partitionId);
     if (isTrimmed === true) {
       await trimLog(partitionId, exporter.archivedIndex(partitionId));

@@ -67,7 +67,7 @@ function initCommand(): Command {
       run.report({ ...plan, dry_run: true }, `Would create "${name}"`);
       return 0;
     }
-    // The prompt is shown without a plan, so that the token is the only output that scripts read.
+    // Prompt without printing a plan, so that the new token is the only output that scripts read.
     await run.confirm(prompt);
     const authority = tokenOnly ? undefined : await createAuthority(run);
     const { ca, is_new: isNew = false, has_tokens: hasTokens = false } = authority ?? {};

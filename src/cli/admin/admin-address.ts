@@ -129,7 +129,7 @@ export function findOperatorTargets(
 
 /** Adds the variables of a `.env` file in the working directory. Empty variables count as unset. */
 function withDotEnv(variables: EnvironmentVariables, warn: Warn): EnvironmentVariables {
-  // Python projects often have a folder of this name.
+  // Skip `.env` if it is a folder, as it often is in Python projects.
   const isFolder = existsSync(".env/");
   const beside = parseEnv((isFolder ? undefined : readOptional(".env", { warn })) ?? "");
   const all = Object.entries({ ...beside, ...variables });

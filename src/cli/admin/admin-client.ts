@@ -67,7 +67,7 @@ export interface AdminRequest {
 }
 
 const JSON_TYPE = "application/json";
-/** Larger than any page of results. */
+/** Maximum size of a buffered response. It is larger than any page of results. */
 const RESPONSE_BYTES_MAX = 512 * 1_024 * 1_024;
 /** Number of liveness probes per timeout period. `PROBES_MAX` limits their total for a request. */
 const PROBES_PER_TIMEOUT = 6;
@@ -379,7 +379,8 @@ function exitCodeOf(status: number, code: ErrorCode): ExitCode {
 function messageOf(text: string): string {
   try {
     const { message = text } = JSON.parse(text) as { readonly message?: string };
-    // Some messages begin with their code twice, because Restate's tools expect that.
+    // Some error messages begin with their error code twice, because Restate's tools expect that.
+    // Remove the duplicate.
     return message.replace(/^(\[\w+\] )\1/, "$1");
   } catch {
     // A proxy may respond with a whole HTML page.

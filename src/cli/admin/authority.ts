@@ -13,7 +13,9 @@ import {
 import { OperatorError } from "../operator/operator-error.ts";
 
 const AUTHORITY = "/stet/access/authority";
-/** The node contacts all other nodes twice, and waits for slow nodes. */
+/**
+ * A long request timeout, since the node contacts all other nodes twice, and waits for slow nodes.
+ */
 const TIMEOUT = "60s";
 
 const STEPS = {

@@ -84,7 +84,8 @@ function unmarkCommand(): Command {
     "as `stet causes list` shows it, or its beginning",
   );
   return withAction(command, async (run) => {
-    // A mark can outlive its cause, so search the marks instead of the current causes.
+    // A cause stays marked as known after it has disappeared, so search the known causes instead of
+    // the current causes.
     const { known_causes } = await run.client.call<KnownCauseList>("/stet/known-causes");
     const { fingerprint } = pick(known_causes, run, "known cause");
     if (run.options.dryRun === true) {

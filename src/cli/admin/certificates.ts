@@ -95,8 +95,8 @@ export function certificateCommand(): Command {
       method: "POST",
       body: { name, roles, request: await createRequest(key, name) },
     });
-    // A node of an earlier version ignores the roles. The key is discarded, which makes the
-    // certificate useless.
+    // A node of an earlier version ignores the requested roles. Fail without saving the private
+    // key, which makes the issued certificate useless.
     if (roles !== undefined && created.roles === undefined) {
       const text = "The node runs a version whose certificates have no roles. No file was written";
       throw new OperatorError("UPGRADE_UNFINISHED", text);

@@ -91,7 +91,7 @@ async function withScopes({ client }: CommandRun, { workflow, key }: Target, err
   const condition =
     `target_service_name = ${sqlLiteral(workflow)} ` +
     `AND target_service_key = ${sqlLiteral(key ?? "")}`;
-  // A token that may sign links may lack permission to query.
+  // Ignore a failure: a token that may sign links may lack the permission to run SQL queries.
   const scopes = await findScopes(client, "sys_invocation_status", condition).catch(() => []);
   return notFound(error.message, adviceOnScopes(scopes), error.code);
 }

@@ -24,7 +24,8 @@ export async function readProperties(path: string, note: Note): Promise<Properti
     return isToml ? parseToml(text, source) : parseProperties(text, source, note);
   } catch (error) {
     if (!(error instanceof TextEncodingError)) throw error;
-    // Remove the quoted text before the invalid bytes, since it may be a password.
+    // The error message quotes the text before the invalid bytes. Remove that quote, since it may
+    // be a password.
     throw usageError(`${source}: ${error.message.replace(/ after ".*" would be/s, " would be")}`);
   }
 }

@@ -74,7 +74,8 @@ export function searchCommand(): Command {
       const found = [...named, ...foundDeployments, ...(await withPayloads(run, called))];
       const cellsOf = ({ kind, id, what, state }: SearchResult) => {
         const row = listed.get(id);
-        // The table shows the state, while the JSON output keeps the SQL status in `what`.
+        // In the table, replace the SQL status at the end of `what` by the state that the console
+        // shows. The JSON output keeps the SQL status.
         const shown = state === undefined ? what : what.replace(/[\w-]+$/, state);
         if (row === undefined) return [kind, id, shown, ...(listed.size === 0 ? [] : ["", ""])];
         const match = row.found ? `${row.found.in}: ${shorten(row.found.text)}` : (row.error ?? "");

@@ -31,8 +31,8 @@ import type { NodeSettings } from "./restored-settings.ts";
 export { listBackups, verifyRestorePoint } from "#backup/backups/index";
 
 /**
- * TLS keys, which are ignored: the same variables also name the command's own certificate, and
- * reading a store needs none of them.
+ * Matches the TLS settings of the configuration, which are ignored. Their environment variables
+ * also name the command's own certificate, and reading an object store needs none of them.
  */
 const TLS_KEYS = /^(tls\.|join-token$|admin\.certificate-roles)/;
 

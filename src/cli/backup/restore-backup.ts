@@ -144,8 +144,8 @@ async function restore(
   const { folder } = plan;
   const { replace } = run.options;
   let isReady = false;
-  // Delete the data of a drill that never became ready: it is useless, and would make the next
-  // attempt fail.
+  // If the node of a restore drill never became ready, delete its data on exit. The data is
+  // useless, and would make the next attempt fail.
   const made = existsSync(folder) ? join(folder, node.folderName) : folder;
   process.once("exit", () => {
     if (!isReady && !replace) rmSync(made, { recursive: true, force: true, maxRetries: 5 });

@@ -57,8 +57,8 @@ export async function runRestoredNode(
       configFile: options.configFile,
       writeLog: (line) => {
         show("");
-        // Until the node is ready, print only the first line: a stack trace would bury the reason
-        // for a failed start.
+        // Until the node is ready, print only the first line of each log message: a stack trace
+        // would bury the reason for a failed start.
         terminal.note(isReady ? line.trimEnd() : line.replace(/\n.*/s, ""));
       },
       onReady: (node) => {

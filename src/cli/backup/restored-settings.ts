@@ -30,7 +30,8 @@ const OF_ANOTHER_START = [
 const OF_PRODUCTION = [
   /^(base-dir|roles|force-node-id|default-replication|worker\.threads)$/,
   /^(admin\.|ingress\.|streams\.)?(bind-|advertised-|listen-mode$|use-random-ports$)/,
-  // Certificates name other hosts, and their files may be missing here.
+  // Ignore the TLS settings: production's certificates name other hosts, and their files may be
+  // missing here.
   /^(tls\.|require-protection$|(admin|ingress)\.require-tls$|admin\.certificate-roles)/,
   // A drill must not write backups or snapshots that a later restore could pick up.
   /^backup\.(?!aws-)/,

@@ -23,7 +23,8 @@ const CHECK_TIMEOUT_MS = 10_000;
 export async function checkWaitingCalls(check: Check): Promise<readonly string[]> {
   const { admin, uri, usesHttp1, signal } = check;
   try {
-    // A new project has no calls, and should not wait for the SQL engine to load.
+    // Skip the check for a new project, which has no calls and should not wait for the SQL engine
+    // to load.
     if ((await findRegistered(check)).length === 0) return [];
     const response = await fetch(`${admin}/stet/replay`, {
       method: "POST",

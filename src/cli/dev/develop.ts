@@ -53,7 +53,7 @@ const DEFAULTS = {
   "base-dir": `${STATE_FOLDER}/dev`,
   "node-name": "dev",
   "bind-ip": "127.0.0.1",
-  // `stet connect` needs no secret here.
+  // Let `stet connect` dial in from localhost without a secret.
   "ingress.dial-in-from-loopback": true,
   // Silence the invoker's warnings, since `CallLog` reports the outcome of calls more briefly.
   "log-filter":
@@ -69,13 +69,13 @@ const OLD_NODE = /Promise\.withResolvers is not a function/;
 const POLLS_MAX = 20;
 const POLL_MS = 50;
 /**
- * A file that changes during this many consecutive starts is assumed to be written by the service
- * itself.
+ * Number of consecutive service starts during which a file must change to count as written by the
+ * service itself. Its changes then cause no more restarts.
  */
 const EARLY_MAX = 3;
 /**
- * A service that has not responded within this time is restarted, even if it changed the file
- * itself.
+ * Time after which an unresponsive service is restarted for a changed file, even if the service
+ * seems to write that file itself.
  */
 const UNRESPONSIVE_MS = 30_000;
 /** Time after which `stet dev` warns that it has found no service. */
@@ -121,7 +121,8 @@ class DevSession {
     const { command, folder, serve, temporaryNode } = this.#options;
     const hadLeftover = killLeftoverService(this.#noteFile);
     if (hadLeftover) this.#print("Ended the service that the last start had left");
-    // Check only the first port. The user starts the services on the other ports.
+    // Check only the port of the service that this command starts. The user starts the services on
+    // any other ports.
     let isTaken = await isListening(this.#port);
     for (let looks = 1; hadLeftover && isTaken && looks < POLLS_MAX; looks++) {
       await sleep(POLL_MS);
@@ -219,7 +220,7 @@ class DevSession {
     const early = new Map<string, number>();
     const restart = async (file: string, changedAtMs: number): Promise<void> => {
       if (this.#stopping.signal.aborted || (service.isRunning && watchesSources)) return;
-      // The running service already has this change.
+      // Ignore a file change from before the service's latest start.
       if (changedAtMs < startedAtMs) return;
       const mayBeOwn = !this.#own?.isThere && changedAtMs <= service.endedAtMs;
       const starts = mayBeOwn ? (early.get(file) ?? 0) + 1 : 0;

@@ -22,7 +22,8 @@ export function recordServiceProcess(file: string, groupId: number): void {
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, JSON.stringify({ groupId, identity, owner } satisfies Note));
   } catch {
-    // The folder may be read-only. The service is then left behind only if this process is killed.
+    // The folder may be read-only. Without the process file, the service is left running only if
+    // `stet dev` is killed.
   }
 }
 
@@ -30,13 +31,14 @@ export function forgetServiceProcess(file: string): void {
   try {
     rmSync(file, { force: true });
   } catch {
-    // A stale file is harmless, since `killLeftoverService` verifies its content.
+    // A stale process file is harmless, since `killLeftoverService` verifies the identity of the
+    // process.
   }
 }
 
 /**
- * Kills the recorded service if it is still running and its owner is not. Returns whether it killed
- * the service.
+ * Kills the service that an earlier `stet dev` recorded in `file`, unless that `stet dev` is still
+ * running. Returns whether it killed the service.
  */
 export function killLeftoverService(file: string): boolean {
   try {

@@ -14,7 +14,7 @@ import {
 import { checkWaitingCalls } from "./check-waiting.ts";
 
 export interface RegisteredServiceOptions {
-  /** Such as http://localhost:9080. */
+  /** URL of the service, such as http://localhost:9080. */
   readonly uri: string;
   /** URL of the admin API. */
   readonly admin: string;
@@ -57,7 +57,10 @@ export class RegisteredService {
   #candidates: readonly Candidate[];
   #registered: string | undefined;
   #isBusy = false;
-  /** Whether a change arrived while `#follow` was running, so that it has to run again. */
+  /**
+   * Whether the service changed while an earlier change was being handled, so that `#follow` has to
+   * run again.
+   */
   #isBehind = false;
   #wasThere = false;
   /** Whether the service went down after it was registered, so that its return must be reported. */
@@ -194,7 +197,8 @@ export class RegisteredService {
       mkdirSync(dirname(this.#options.noteFile), { recursive: true });
       writeFileSync(this.#options.noteFile, digest);
     } catch {
-      // Without the file, the next start only creates an unnecessary revision.
+      // Ignore a failure to save the digest: the next start then only creates an unnecessary
+      // service revision.
     }
   }
 
@@ -239,7 +243,8 @@ export async function findFault(
   await pause();
   for (let wasThere = service.isThere; !service.isRegistered; wasThere = service.isThere) {
     await pause();
-    // A service that has just started may still be registered, so wait again.
+    // Report no fault yet if the service has just come up or gone down. It may still get
+    // registered.
     if (service.isRegistered || service.isThere !== wasThere) continue;
     return wasThere ? "stranger" : "absent";
   }

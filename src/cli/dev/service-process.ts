@@ -66,7 +66,8 @@ export class ServiceProcess {
     this.#endedAtMs = Infinity;
     if (child.pid !== undefined) recordServiceProcess(noteFile, child.pid);
     child.once("exit", (code, signal) => {
-      // `stop` ends any background processes that the command has left.
+      // Report only an unexpected exit. Background processes that the command has left keep running
+      // until `stop`.
       if (this.#child !== child || this.#isStopping) return;
       this.#endedAtMs = performance.now();
       onEnd(signal === null ? `exit code ${code}` : signal);

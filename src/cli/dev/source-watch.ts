@@ -111,7 +111,10 @@ class WatchedTree {
     }
   }
 
-  /** @param isOther whether the path was created, removed or replaced, rather than modified */
+  /**
+   * Reports a changed path, and updates the watchers of subfolders.
+   * @param isOther whether the path was created, removed or replaced, rather than modified
+   */
   #follow(path: string, isOther: boolean): void {
     if (PASSED_OVER.test(path)) return;
     this.#onChange(path);

@@ -53,7 +53,8 @@ export function layOutHelp(program: Command, print: (text: string) => void): voi
 }
 
 /**
- * Returns the examples of a command. A group shows the first example of each of two subcommands.
+ * Returns the usage examples of a command. A command that only has subcommands gets two of their
+ * examples.
  */
 export function examplesOf(command: Command): readonly string[] {
   const all = `${ADMIN_EXAMPLES}${OPERATOR_EXAMPLES}`.split("\n");
@@ -100,7 +101,8 @@ function generalOptions(command: Command, helper: Help): string {
 }
 
 function isGeneral({ long = "", short, optional }: Option): boolean {
-  // The `--json` of schedules is not a general option, since it also takes their input.
+  // The schedule commands have a `--json` with an optional value, their input. It does not count as
+  // a general option.
   return (GENERAL_OPTIONS.has(long) && !optional) || short === "-V";
 }
 

@@ -9,7 +9,10 @@ import { promiseOf, SELECT_PROMISES, SELECT_STATE, stateOf } from "./read-retain
 import { endOf, invocationOf, SELECT_STATUS, type StatusRow } from "./status-row.ts";
 import type { ImportContext } from "./stop-source.ts";
 
-/** Returns one obstacle that lists the unreadable values, or an empty list. */
+/**
+ * Parses all of Restate's rows as a trial. Returns one message that lists the unreadable values, or
+ * an empty list if there are none.
+ */
 export async function checkValues({ source, file }: ImportContext): Promise<readonly string[]> {
   const problems: string[] = [];
   let count = 0;

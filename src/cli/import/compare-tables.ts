@@ -113,7 +113,10 @@ export class TableComparer {
     });
   }
 
-  /** Returns the columns of a table that both servers have, without the unselected columns. */
+  /**
+   * Returns the columns of a table that both Restate and Stet have, except those that the
+   * comparison skips.
+   */
   async #columnsOf(table: ComparedTable): Promise<readonly string[]> {
     const known = this.#columns.get(table);
     if (known !== undefined) return known;

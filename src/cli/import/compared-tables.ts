@@ -9,7 +9,10 @@
  */
 export const COMPLETED_JOURNAL_LIMITS = { entriesMax: 16_384, bytesMax: 15 * 1024 * 1024 };
 
-/** Selects the completed invocations that keep only their result. */
+/**
+ * A SQL query for the completed invocations whose journal is too large or too old to import. Only
+ * their results are imported.
+ */
 export const JOURNALS_LEFT_BEHIND = `SELECT id FROM (SELECT id FROM sys_journal GROUP BY id
     HAVING min(version) < 2 OR count(*) > ${COMPLETED_JOURNAL_LIMITS.entriesMax}
       OR sum(raw_length) > ${COMPLETED_JOURNAL_LIMITS.bytesMax})
@@ -63,10 +66,13 @@ function isWaiting({ status }: ComparedRow): boolean {
   return status === "inboxed" || status === "scheduled";
 }
 
-/** The paused cluster shows an invocation that is ready to run as invoked, or as inboxed. */
+/**
+ * Allows for a different status: the paused Stet cluster shows as invoked or inboxed what Restate
+ * shows as suspended, inboxed, or scheduled and due.
+ */
 const statusMayDiffer: Difference = (restate, stet, { paused, stoppedAtMs }) => {
   const isReady = stet["status"] === "invoked" || stet["status"] === "inboxed";
-  // The import has suspended all started invocations on Restate, also the paused ones.
+  // On Restate, the import has suspended every started invocation, even those that were paused.
   if (restate["status"] === "suspended")
     return paused.has(restate["id"]) ? stet["status"] === "paused" : isReady;
   if (restate["status"] === "scheduled") return isReady && dueMs(restate) <= stoppedAtMs;
@@ -107,7 +113,8 @@ export const INVOCATION_TABLE: ComparedTable = {
     // On Restate, these columns show the signal on which the import has suspended the invocation.
     ...always("suspended_waiting_for_completions", "suspended_waiting_for_signals"),
     ...always("suspended_waiting_future_json"),
-    // Timers and retention still change journals. Their entries are compared one by one.
+    // Journal sizes may differ, since Restate's timers and retention keep running. The journal
+    // entries are compared separately.
     ...always("journal_size", "journal_commands_size"),
     status: statusMayDiffer,
     scheduled_start_at: startMayDiffer,
@@ -133,8 +140,9 @@ export const JOURNAL_TABLE: ComparedTable = {
   // These columns repeat `raw` at four times its size, with details that are internal to each
   // server.
   unselected: ["entry_json", "entry_lite_json"],
-  // Restate's timers keep firing, so new sleep notifications are sent later. If one were lost from
-  // the middle of a journal, the entries after it would differ.
+  // Restate's timers keep firing, so the cluster may still lack the latest sleep notifications. A
+  // notification lost from the middle of a journal is still detected, since the entries after it
+  // would differ.
   comesLater: (restate, stet) =>
     restate["entry_type"] === "Notification: Sleep" &&
     stet?.["entry_type"] !== restate["entry_type"],

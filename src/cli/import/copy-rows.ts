@@ -26,9 +26,9 @@ import type { ImportContext } from "./stop-source.ts";
 type Copy = ImportContext & { readonly ingress: RestateClient };
 
 /**
- * The parts in the order of copying. Invocations that hold a key come before the calls queued
- * behind them. Workflows come before their state, so that no state is left without its run if
- * Restate's retention removes the workflow in between.
+ * The categories of data with their readers, in the order of copying. Invocations that hold an
+ * object's lock come before the calls queued behind them. Workflows come before their state, so
+ * that no state is orphaned if Restate's retention removes the workflow in between.
  */
 const PARTS = {
   "started invocations": readStarted,

@@ -19,8 +19,8 @@ export interface HoldSignalData {
    */
   readonly seed?: Uint64Halves | null | undefined;
   /**
-   * The future that the invocation was waiting for. Without it, the invocation runs when the
-   * cluster resumes, and may suspend again.
+   * The completions and signals that the invocation was waiting for. If they are unknown, the
+   * invocation runs when the cluster resumes, and may suspend again.
    */
   readonly awaiting?: Future | undefined;
 }
@@ -29,16 +29,20 @@ export function signalNameOf(hold: HoldSignalData): string {
   return PREFIX + JSON.stringify(hold);
 }
 
-/** @param json the column `suspended_waiting_future_json` */
+/**
+ * Decodes the data in the name of the signal on which the import has suspended an invocation.
+ * Returns undefined if there is no such signal.
+ * @param json the column `suspended_waiting_future_json`
+ */
 export function parseHold(json: string | undefined): HoldSignalData | undefined {
   const name = parseFuture(json)?.namedSignals.find((each) => each.startsWith(PREFIX));
   return name === undefined ? undefined : JSON.parse(name.slice(PREFIX.length));
 }
 
 /**
- * Parses a future. Returns undefined unless every part is understood, since an invocation would
- * never wake for a dropped part. An invocation without a future is replayed, and then reports its
- * future again.
+ * Parses the JSON of a future: the completions and signals that a suspended invocation waits for.
+ * Returns undefined unless every part is understood, since a dropped part could never wake the
+ * invocation. Without a future, the invocation is replayed and reports its future again.
  */
 export function parseFuture(json: string | undefined): Future | undefined {
   if (json === undefined) return undefined;

@@ -47,8 +47,8 @@ export interface ImportFile {
   readonly pausedQueues: readonly SourceQueue[];
   readonly pausedInvocations: readonly string[];
   /**
-   * Set before the import first changes Restate. Until then, a repeated run reads all of this
-   * file's content again.
+   * Set just before the import first changes Restate. While it is unset, a repeated run rebuilds
+   * this file from Restate's current state.
    */
   readonly hasChangedSource?: true;
   /**

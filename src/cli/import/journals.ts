@@ -44,7 +44,10 @@ interface EntryRow {
 export const SELECT_ENTRIES =
   "SELECT id, index, entry_type, raw, appended_at FROM sys_journal WHERE version = 2";
 
-/** @throws UnreadableValue */
+/**
+ * Converts a row of Restate's `sys_journal` to a journal entry.
+ * @throws UnreadableValue
+ */
 export function entryOf(row: EntryRow): JournalEntry {
   const index = new ColumnReader(`an entry in the journal of ${row.id}`, row).get("index");
   const columns = new ColumnReader(`entry ${index} in the journal of ${row.id}`, row);
@@ -133,8 +136,8 @@ export function* openCommands(
       const targetId = target.kind === "invocation" ? target.invocationId : invocationIdOf(target);
       yield { ...awaiting, targetId: targetId as InvocationId };
     } else {
-      // Only a call can still be open here. Restate completes all other commands, and supplies a
-      // callee's ID, when it records them.
+      // The only other command that can lack a result is a call. Restate completes the rest, and
+      // supplies a callee's ID, when it records the command.
       const callee =
         command.kind === "call" ? results.get(command.invocationIdCompletionId) : undefined;
       if (callee?.kind !== "invocation-id")

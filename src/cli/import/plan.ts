@@ -100,8 +100,8 @@ export async function planImport(
 ) {
   const { run, source, file } = move;
   const findings = await checkRows(source);
-  // A repeated run skips this check, since attempts may be failing meanwhile. Its copy would stop
-  // at the same unreadable values anyway.
+  // Skip the check for unreadable values once an earlier run has changed Restate, since attempts
+  // may be failing there meanwhile. The copy stops at such values anyway.
   if (run.options.dryRun || !file.hasChangedSource) {
     const unreadable = await checkValues(move);
     findings.obstacles.push(...unreadable);
@@ -191,8 +191,8 @@ async function checkServers(
   const isOther = present && (present.id !== file.id || present.stage === "abandoned");
   const why = isOther ? "it holds the data of an earlier import" : obstacle;
   if (why !== undefined) obstacles.push(`The cluster must be new, but ${why}`);
-  // Probe for a proxy's size limit. The cluster refuses rows of an unknown import with a specific
-  // error code, which a proxy's response lacks.
+  // Send a request of the maximum size, to detect a proxy that limits request sizes. The cluster
+  // refuses this dummy request too, but with a specific error code that a proxy's response lacks.
   const probe = { method: "POST", body: new Uint8Array(BATCH_BYTES_MAX) } as const;
   await run.client.call(`${IMPORT_PATH}/size-check/rows`, probe).catch((error) => {
     const text = "A proxy refuses large requests. Let it pass 32 MiB, or name a node with --admin";

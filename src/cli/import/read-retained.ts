@@ -21,7 +21,10 @@ import { endOf, invocationOf, SELECT_STATUS, type StatusRow } from "./status-row
 import type { ImportContext } from "./stop-source.ts";
 
 const FETCHES_MAX = 8;
-/** A result can be any bytes, so only this header distinguishes it from a proxy's sign-in page. */
+/**
+ * Requires a header that Restate's ingress sets. A result can be any bytes, so nothing else
+ * distinguishes it from a proxy's sign-in page.
+ */
 const OF_INGRESS = { expectedHeader: "x-restate-id" };
 
 export async function readCompleted(
@@ -96,8 +99,8 @@ const NAMES = "scope, service_name, service_key, key";
 
 export const SELECT_STATE = `SELECT ${NAMES}, value FROM state`;
 /**
- * Selects completed promises only. A pending promise consists of its waiters, which are derived
- * from their journals.
+ * Selects the completed workflow promises. Pending promises need no rows, since the invocations
+ * that wait for them are found in the journals.
  */
 export const SELECT_PROMISES = `SELECT ${NAMES}, completion_success_value, completion_failure
   FROM sys_promise WHERE completed`;
@@ -114,13 +117,19 @@ export async function readPromises({ source }: ImportContext, emit: EmitRow): Pr
   });
 }
 
-/** @throws UnreadableValue */
+/**
+ * Converts a row of Restate's `state` table to a row to import.
+ * @throws UnreadableValue
+ */
 export function stateOf(row: ValueRow): CopiedRow {
   const { columns, ...names } = namesOf("state", row);
   return { kind: "state", ...names, value: columns.bytes("value") };
 }
 
-/** @throws UnreadableValue */
+/**
+ * Converts a completed promise from Restate's `sys_promise` to a row to import.
+ * @throws UnreadableValue
+ */
 export function promiseOf(row: ValueRow): CopiedRow {
   const { columns, ...names } = namesOf("promise", row);
   const result: InvocationResult =

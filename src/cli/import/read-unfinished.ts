@@ -23,7 +23,8 @@ const RUN_ENTRIES_MAX = 2_048;
 const RUN_BYTES_MAX = 1024 * 1024;
 
 /**
- * The future on which an invocation that is ready to run is suspended, until the import wakes it.
+ * A wait condition that only a cancel signal satisfies. A runnable invocation is imported as
+ * suspended on it, until the import wakes the invocation.
  */
 const ONLY_CANCEL: Future = {
   combinator: "unknown",
@@ -59,8 +60,9 @@ export async function readStarted(move: ImportContext, emit: EmitRow): Promise<v
 }
 
 /**
- * Emits the rows that connect the waits of started invocations and wake them. It also resends
- * trailing notifications, which may have arrived after the copy.
+ * Emits, for each started invocation, the rows that recreate its timers and pending waits, and a
+ * row that wakes it. Also resends the notifications at the end of its journal, which may have
+ * arrived after the copy.
  */
 export async function readWaits(move: ImportContext, emit: EmitRow<ImportedRow>): Promise<void> {
   await eachUnfinished(move, STARTED, async (row, journal) => {
@@ -112,7 +114,10 @@ function unstarted({ file }: ImportContext, row: QueuedRow) {
   return { ...invocationOf(row, file, row.needsLock), pin: undefined };
 }
 
-/** @param choice a condition on `sys_vqueues`, followed by ORDER BY and the leading sort columns */
+/**
+ * Passes each selected invocation and its journal to `take`.
+ * @param choice a condition on `sys_vqueues`, followed by ORDER BY and the leading sort columns
+ */
 async function eachUnfinished(
   { source }: ImportContext,
   choice: string,

@@ -26,7 +26,9 @@ import type { StatusRow } from "./status-row.ts";
  * before any waiting attempt is interrupted.
  */
 const GRACE_MS = 5_000;
-/** A pause must reach Restate before the next timer of its invocation fires. */
+/**
+ * Safety margin by which a request to pause an invocation must precede the invocation's next timer.
+ */
 const MARGIN = { baseMs: 250, roundTrips: 4 };
 const PAUSES_MAX = 32;
 const NAME_EVERY_MS = 30_000;
@@ -74,7 +76,7 @@ export function attemptOf(row: RunningRow, journal: readonly JournalEntry[]): Re
     .flatMap(({ type, body }) => (type === COMMAND_TYPES.run ? readStep(body) : []))
     .find(({ completionId }) => !results.has(completionId));
   const open = [...openCommands(id, journal)];
-  // Restate still shows the last future after it has resolved.
+  // Restate keeps showing what the attempt last waited for, even after that wait has ended.
   const future = parseFuture(row.future);
   const waits =
     protocol >= REPORTS_FUTURE
@@ -142,17 +144,21 @@ export class AttemptDrainer {
     this.#startedAtMs = run.environment.monotonicMs();
   }
 
-  /** @param interrupts whether to also interrupt attempts that are working */
+  /**
+   * Runs one round of draining, which pauses the attempts that are only waiting.
+   * @param interrupts whether to also interrupt attempts that are working
+   */
   async round(interrupts: boolean): Promise<void> {
     const all = await readAttempts(this.#source);
     const [previous, present] = [this.#previous, new Set(all.map(({ id }) => id))];
     this.#previous = present;
-    // Consider only attempts that the previous round saw too. Newer attempts may be on their way to
-    // the stand-in.
+    // Consider only attempts that the previous round saw too. Newer attempts may be headed for the
+    // import's stand-in deployment, which suspends them.
     const lasting = all.filter(({ id }) => interrupts || previous.has(id));
     const elapsedMs = this.#run.environment.monotonicMs() - this.#startedAtMs;
     const mayCut = interrupts || elapsedMs > GRACE_MS || lasting.every(({ work }) => !work);
-    // The result of a callee that has just ended may still be on its way.
+    // A callee that ran in the previous round counts as busy too, since its result may not have
+    // reached the caller yet.
     const isBusy = (id: string) => present.has(id) || previous.has(id);
     const idle = lasting.filter(({ work, callees }) => mayCut && !work && !callees.some(isBusy));
     const cut = new Set<RestateAttempt>();

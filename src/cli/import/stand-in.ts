@@ -30,8 +30,8 @@ const signalCodec = message<{ name: string }>({ name: field(3, string) });
  */
 export class StandInServer {
   /**
-   * Invocations that were resumed and have not arrived here yet, each with the future it had been
-   * waiting for.
+   * Invocations that were resumed on Restate and have not reached this server yet, each with what
+   * it had been waiting for.
    */
   readonly expected = new Map<string, Future | undefined>();
   heldCount = 0;
@@ -103,7 +103,7 @@ export class StandInServer {
     const name = signalNameOf({ seed: seed ?? absent, awaiting: this.expected.get(id) });
     this.expected.delete(id);
     this.heldCount++;
-    // From protocol version 7 on, the list of signals is wrapped in a future.
+    // From protocol version 7 on, the Suspension message wraps its signals in a `Future` message.
     const signals = encode(signalCodec, { name });
     const body = /\.v[456]$/.test(type)
       ? new ByteReader(signals).readBytes()

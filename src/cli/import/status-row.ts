@@ -56,6 +56,7 @@ export const SELECT_STATUS = "SELECT * FROM sys_invocation_status";
 type Named = Pick<InvocationTarget, "service" | "handler" | "key">;
 
 /**
+ * Converts a status row to an invocation to import, without its journal and stage.
  * @param needsLock whether the invocation needs its object's lock; if undefined, as for completed
  *   invocations, the registered handler type decides
  * @throws UnreadableValue
@@ -139,8 +140,8 @@ function callerOf(row: StatusRow, file: ImportFile): InvokedBy {
     return { kind, subscriptionId: columns.get("invoked_by_subscription_id") };
   if (kind === "restart_as_new")
     return { kind: "restart-as-new", invocationId: columns.get("restarted_from") };
-  // Restate shows only the caller's name, so its types are inferred. Stet uses this target only for
-  // display.
+  // Restate shows only the caller's name, so its service and handler types are inferred. Stet uses
+  // them only for display.
   const named = columns.parse("invoked_by_target", (text) => {
     const [, service, key, handler] = /^([^/]+)(?:\/(.*))?\/([^/]+)$/s.exec(text) ?? [];
     return service && handler ? { service, key, handler } : undefined;

@@ -29,15 +29,18 @@ export interface ImportContext {
 const SETTLE_MS = 2_000;
 const ROUND_PAUSE_MS = 300;
 const ARRIVAL_POLL_MS = 20;
-/** A larger future is not preserved. Its invocation is replayed once when the cluster resumes. */
+/**
+ * Maximum length of the JSON that says what an invocation waits for. If it is longer, it is
+ * dropped, and the invocation is replayed once when the cluster resumes.
+ */
 const FUTURE_JSON_MAX = 4_096;
 const REQUESTS_MAX = 16;
 
 const NOT_HELD = `status NOT IN ('completed', 'pending', 'scheduled') AND NOT (${IS_HELD})`;
 const OPEN_QUEUES = "num_inbox > 0 AND NOT queue_is_paused";
 /**
- * Hashes the name of a state value, to detect removed names. A repeated import overwrites values,
- * but would not delete a value that was removed from Restate.
+ * A SQL expression that hashes the key of a state entry, to detect entries that were removed from
+ * Restate. A repeated import overwrites entries, but would not delete them.
  */
 const NAME_HASH = `CAST(translate(left(md5(concat_ws('/', scope, service_name, service_key, key)),
   12), 'abcdef', '012345') AS BIGINT)`;
@@ -49,12 +52,13 @@ interface UnheldRow {
 }
 
 /**
- * Blocks new work, ends the running attempts, and holds every started invocation. Returns
- * descriptions of the attempts whose step may run again.
+ * Stops all work on Restate: blocks new calls, ends the running attempts, and holds (suspends)
+ * every started invocation. Returns descriptions of the attempts whose step may run again.
  *
  * It works in rounds. Each round pauses the attempts that only wait, and resumes the invocations
- * that are not held yet, so that they reach the stand-in. Queues are paused once all invocations
- * are held. It finishes when a further round, after a settling time, finds nothing to do.
+ * that are not held yet, so that the stand-in deployment receives and suspends them. Queues are
+ * paused once all invocations are held. It finishes when a further round, after a settling time,
+ * finds nothing to do.
  */
 export async function stopSource(
   move: ImportContext,
@@ -63,7 +67,8 @@ export async function stopSource(
   const { run, source, file } = move;
   const { pause, monotonicMs } = run.environment;
   const progress = new StepProgress(run, "Bringing Restate to a standstill");
-  // Redirect first, since in a repeated run attempts may be failing at the earlier run's address.
+  // Redirect the deployments to the stand-in server first. In a repeated run, they may still point
+  // to the earlier run's server, where attempts fail.
   await redirect(move, (deployment) => standIn.addressFor(deployment));
   await setPublic(move, false);
   for (const { id } of await listSubscriptions(source)) {
@@ -91,8 +96,9 @@ export async function stopSource(
 }
 
 /**
- * Sends the invocations that are not held yet to the stand-in. In the result, `left` is an
- * invocation that did not arrive there.
+ * Resumes the started invocations that the import has not suspended yet, so that the stand-in
+ * server receives and suspends them. In the result, `left` is an invocation that did not reach that
+ * server.
  */
 async function holdRemaining(move: ImportContext, standIn: StandInServer, progress: StepProgress) {
   const { run, source } = move;
@@ -169,7 +175,8 @@ export async function restartSource(move: ImportContext): Promise<void> {
   await changeQueues(move, "resume", "queue_is_paused");
   const paused = new Set(file.pausedInvocations);
   let count = 0;
-  // The paused invocations include calls that had been waiting for a limit.
+  // Resume paused invocations too: they include calls that had only been waiting for a concurrency
+  // limit.
   const query = `SELECT entry_id AS id FROM sys_vqueues WHERE entry_id IN
     (SELECT id FROM sys_invocation_status WHERE status = 'paused' OR ${IS_HELD})
     ORDER BY first_runnable_at, sequence_number`;

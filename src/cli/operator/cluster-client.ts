@@ -28,7 +28,7 @@ export interface ClusterClientOptions {
   readonly timeoutMs: number;
   /** Returns the client of the admin API, for use when that API is one of the endpoints. */
   openAdmin(): AdminClient;
-  /** Loads the transport; called at most once. */
+  /** Loads and opens the transport for calls to node ports. It is called at most once. */
   openCalls(options: { readonly connectTimeoutMs: number }): Promise<OperatorCalls>;
 }
 
@@ -39,13 +39,13 @@ interface FoundEndpoint {
 }
 
 /**
- * Every node serves this on its node port, even before it joins a cluster. A dry run changes
- * nothing, so it works as a probe.
+ * The operator service that probes a node port. Every node serves it, even before joining a
+ * cluster, and its dry run changes nothing.
  */
 const PROVISION = "cluster.provision";
 const STATUS = "cluster.status";
 /**
- * Used to probe the admin API: every admin API that has operator services serves it from memory.
+ * The operator service that probes the admin API. It is cheap, since the node answers from memory.
  */
 const CHEAP_SERVICE = "metadata.list";
 /**
@@ -130,7 +130,8 @@ export class ClusterClient {
 
   async #search(): Promise<FoundEndpoint> {
     const { endpoints, openAdmin } = this.#opened();
-    // With only the admin API there is nothing to probe: its client explains a failure itself.
+    // If the admin API is the only endpoint, skip probing. The admin client reports connection
+    // failures itself.
     if (endpoints.length === 1 && endpoints[0] === ADMIN_TARGET)
       return { endpoint: ADMIN_TARGET, isMember: true };
     const failures: string[] = [];
@@ -146,7 +147,7 @@ export class ClusterClient {
         if (isMember) return { endpoint, isMember };
         waiting ??= { endpoint, isMember };
       } catch (error) {
-        // Trying another port would bypass this refusal.
+        // Stop at a permission error, since trying another port would bypass it.
         if ((error as OperatorError).exitCode === EXIT_FORBIDDEN) throw error;
         if (endpoint === ADMIN_TARGET && (error as OperatorError).code === "CALL_TIMED_OUT") {
           busy = { endpoint, isMember: true };

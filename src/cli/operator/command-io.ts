@@ -25,8 +25,8 @@ export interface CommandIoOptions {
   /** The user has confirmed in advance, with `--yes`. */
   readonly isAgreed: boolean;
   /**
-   * Without a terminal and without `--yes`, operator commands fail with a usage error. Other
-   * commands have a separate exit code for this case.
+   * True for operator commands. If they need confirmation but have no terminal and no `--yes`, they
+   * fail with a usage error, while other commands exit with code 3.
    */
   readonly isForOperators: boolean;
 }

@@ -16,7 +16,10 @@ const INVISIBLE = /^[\p{M}\p{Cf}]+$/u;
  * segmenting.
  */
 const JOINING = /[\p{M}\p{Cf}\p{Emoji_Modifier}\p{Regional_Indicator}\u1100-\u11ff]/u;
-/** Splits text into short pieces, because segmenting takes more than linear time. */
+/**
+ * Matches pieces of up to 500 characters, because `Intl.Segmenter` takes more than linear time on
+ * long texts.
+ */
 const PIECE = /.{1,500}/gsu;
 
 let segmenter: Intl.Segmenter | undefined;

@@ -78,7 +78,7 @@ export function describeFailure(error: unknown): {
   }
   const { code, exitCode = 1, advice } = error as Partial<OperatorError>;
   const message = errorMessage(error);
-  // An error without a code arose in the command itself, so no hint refers to a node's log.
+  // An error without a code comes from the CLI itself, so it gets no hint to check a node's log.
   const hint = advice ?? (code && findErrorDefinition(code)?.advice);
   return { code: code ?? "INTERNAL", message, hint: hint === "" ? undefined : hint, exitCode };
 }

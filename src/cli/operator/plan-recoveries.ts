@@ -24,7 +24,8 @@ export function planRecoveries(
 ): readonly PartitionRecovery[] {
   const living = lost.filter((id) => nodes.some(({ nodeId, isAlive }) => nodeId === id && isAlive));
   const plan = partitions.map(({ partitionId, replicas, leaving, members }) => {
-    // Replicas that are being removed count only if no other survives: they may have all the data.
+    // Replicas that are being removed count as survivors only if all other replicas are lost. They
+    // may still have all the data.
     const isLeft = replicas.some(({ nodeId }) => !lost.includes(nodeId));
     const holders = (isLeft ? replicas : [...replicas, ...leaving]).map(({ nodeId }) => nodeId);
     const survivors = holders.filter((nodeId) => !lost.includes(nodeId));

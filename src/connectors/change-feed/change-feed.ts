@@ -32,7 +32,10 @@ import {
 } from "./settings.ts";
 
 const READERS_MAX = 64;
-/** An export request responds after the first file that takes it past this duration. */
+/**
+ * Time budget of one export request. The request returns after the first file that exceeds the
+ * budget.
+ */
 const EXPORT_SLICE_MS = 3_000;
 const FEED_ID_BYTES = 6;
 
@@ -122,7 +125,10 @@ export class ChangeFeed {
     return statusOf(settings, await this.partitions.heads(settings.feedId));
   }
 
-  /** @throws ServerError if the feed is off, or the cursor cannot be continued without a gap */
+  /**
+   * Opens a reader that streams the changes after a cursor.
+   * @throws ServerError if the feed is off, or the cursor cannot be continued without a gap
+   */
   async follow(request: FollowRequest): Promise<FeedReader> {
     const { scheduler, metrics } = this.#options;
     const { feedId } = await this.settings();
@@ -222,7 +228,8 @@ export class ChangeFeed {
       for (const sink of names.map((name) => sinkOf(head, name))) {
         const lost = head.start.number - sink.position.number;
         if (lost <= 0) continue;
-        // A planned file may already exist, so its changes must not go into another file.
+        // Also skip the changes of an export file that was already planned. That file may exist,
+        // and no change may be exported twice.
         const to = await this.#positionAfter(id, settings.feedId, head.start, sink.plannedUpTo);
         if (await partitions.move(id, settings.feedId, sink, sinkAt(sink.name, to))) {
           skipped += to.number - sink.position.number;
@@ -236,8 +243,8 @@ export class ChangeFeed {
   async converge(partitionId: number): Promise<void> {
     const { revision } = this.document;
     if (await this.partitions.configure(partitionId, this.document)) return;
-    // A restore can bring back a document that is older than the partition's settings. Writing it
-    // again raises its revision.
+    // The partition has newer settings than the metadata document, which a restore can cause.
+    // Rewrite the document to raise its revision.
     if ((await this.latest()).revision === revision) await this.#change((settings) => settings);
     await this.partitions.configure(partitionId, this.document);
   }

@@ -12,7 +12,8 @@ import { type FeedPartitions, LONG_POLL_MS, sinkAt, sinkOf } from "./feed-partit
 
 const DAY_MS = 24 * 60 * 60_000;
 /**
- * A file ends with the page that reaches either limit, because the node holds the file in memory.
+ * Row limit of one export file, which the node holds in memory. A file ends with the page of
+ * changes that reaches this limit or `FILE_BYTES`.
  */
 const FILE_ROWS = 100_000;
 const FILE_BYTES = 32 * 1024 * 1024;
@@ -52,8 +53,8 @@ export async function exportFile(
 
   const events = rows.flatMap((row) => partitions.open(partitionId, row) ?? []);
   const day = new Date(first.timeMs).toISOString().slice(0, 10);
-  // The last change's mark is a hash over the history so far, so a restored cluster cannot
-  // overwrite a file with different contents.
+  // The file name includes the last change's `mark`, a hash of the history so far, so that a
+  // restored cluster cannot overwrite a file with different contents.
   const name = [partitionId, `${first.number}`.padStart(12, "0"), last.mark.toString(16)];
   const path = `date=${day}/${name.join("-")}.parquet`;
   const { parquetOf } = await import("./parquet-file.ts");

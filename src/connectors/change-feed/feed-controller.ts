@@ -47,7 +47,7 @@ interface ControlledFeed {
 export class FeedController {
   readonly #options: FeedControllerOptions;
   readonly #feed: ControlledFeed;
-  /** The running jobs, as "job partition". */
+  /** The running jobs, each as its kind and partition id, such as "kafka 3". */
   readonly #running = new Set<string>();
   readonly #failures = new Map<string, { job: Job; partition: number; detail: string }>();
   /** By partition: the destination and due time of its last nightly export. */

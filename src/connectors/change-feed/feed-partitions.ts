@@ -64,7 +64,10 @@ export class FeedPartitions {
     });
   }
 
-  /** Returns the partitions that this node leads, with the heads of their change logs. */
+  /**
+   * Returns the partitions that this node leads, each with the head (summary row) of its change
+   * log.
+   */
   led(): readonly (readonly [partitionId: number, head: ChangeLogHead | undefined])[] {
     return this.ids.flatMap((id) => {
       const processor = this.#options.host.processor(id);
@@ -77,12 +80,14 @@ export class FeedPartitions {
   }
 
   /**
+   * Reads a page of changes from a partition's leader.
    * @throws ServerError `CURSOR_EXPIRED`, `CURSOR_FOREIGN`, `CHANGE_FEED_OFF`, or a routing error
    */
   async read(partitionId: number, query: FeedReadQuery): Promise<ChangePage> {
     let answer = await this.#query(partitionId, query);
     if (answer.problem === "other-feed") {
-      // Either the request or the partition has outdated settings.
+      // The partition has a different feed id than the request. Read the latest settings to find
+      // out which is outdated.
       const document = await this.#latest();
       if (document.settings === undefined) throw feedOffError();
       if (document.settings.feedId !== query.feedId) throw foreignCursorError();

@@ -48,7 +48,10 @@ export class FeedReader {
   readonly #ready: number[] = [];
   #wake: AbortController | undefined;
 
-  /** @throws ServerError if the cursor cannot be continued without a gap */
+  /**
+   * Opens a reader at the request's cursor.
+   * @throws ServerError if the cursor cannot be continued without a gap
+   */
   static async open(parts: ReaderParts, request: FollowRequest): Promise<FeedReader> {
     const { partitions, feedId } = parts;
     const { cursor } = request;

@@ -1,4 +1,7 @@
-/** Computes the status of the whole feed from the heads of the partitions' change logs. */
+/**
+ * Computes the status of the whole change feed from the summary row (head) of each partition's
+ * change log.
+ */
 import { formatDuration } from "#base/duration";
 import type { Counter, Gauge } from "#base/metric";
 import type { DestinationStatus, FeedStatus } from "#core/api-types/change-feed";

@@ -11,7 +11,10 @@ const ROWS_PER_TURN = 250;
 
 type Cell = string | number | Uint8Array | undefined;
 
-/** @param json the value of the event as text, if it is JSON */
+/**
+ * A Parquet column: its name, its SQL type, and a function that extracts its cell from an event.
+ * @param json the value of the event as text, if it is JSON
+ */
 type Column = readonly [
   name: string,
   type: string,

@@ -11,7 +11,10 @@ export const READ_INSPECTOR = "change-feed.read";
 
 export interface FeedReadQuery {
   readonly feedId: number;
-  /** The position to read after. Without it, the response has only the head. */
+  /**
+   * The position to read after. Without it, the response has no changes, only the change log's
+   * summary (`head`).
+   */
   readonly after?: ChangePosition;
   /** Maximum time to wait if there is no change after the position yet. */
   readonly waitMs?: number;
@@ -51,7 +54,8 @@ export async function readPartition(
     if (table.writtenUpTo > after.number)
       rows = await table.page(after.number, isPeek ? 1 : undefined);
   }
-  // Read the head again, since records may have been applied during the wait.
+  // Read the change log's summary again, since the partition may have applied log records during
+  // the wait.
   const { head, writtenUpTo: readableUpTo } = table;
   const isOtherHistory = rows[0] && decode(changeRowCodec, rows[0]).previousMark !== after?.mark;
   const problem = findProblem(head, query) ?? (isOtherHistory ? "foreign" : undefined);

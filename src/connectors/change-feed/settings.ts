@@ -11,7 +11,7 @@ export interface FeedUserSettings {
   readonly retentionMs: number;
   /** The size limit for all partitions together. */
   readonly bytesMax: number;
-  /** If true, an ingress that requires no tokens also serves the feed. */
+  /** If true, the feed is also served on an ingress that has no token authentication. */
   readonly isIngressOpen: boolean;
   readonly kafka?: KafkaDestination | undefined;
   readonly export?: ExportDestination | undefined;

@@ -88,8 +88,8 @@ export class Deliveries {
     if (refusal !== undefined) {
       const failure = failureOf(refusal.code, `Not delivered to '${name}': ${refusal.message}`);
       const delayMs = nextDelayMs(refusal, { ...progress, ageMs }, destination, random);
-      // The receiver's response goes into the failure's metadata. Only the journal shows that, and
-      // reading it requires the right to read payloads.
+      // Put the receiver's response body into the failure's metadata. That is visible only in the
+      // journal, which requires permission to read payloads.
       const metadata = refusal.answer ? [[RESPONSE_METADATA, refusal.answer] as const] : undefined;
       outcome =
         delayMs === undefined

@@ -6,7 +6,10 @@ import type { EventRule } from "#core/state-machine/index";
 
 const DESTINATIONS_MAX = 256;
 const RULES_MAX = 64;
-/** The number is limited because each old secret adds a signature to every request. */
+/**
+ * Maximum number of rotated-out signing secrets of a webhook. Each adds a signature to every
+ * request.
+ */
 const OLD_SECRETS_MAX = 4;
 
 export interface SigningSecret {
@@ -59,8 +62,8 @@ export interface EventDestination extends DeliverySettings {
 
 export interface StoredEventRule extends Omit<EventRule, "kind" | "retentionMs"> {
   /**
-   * The controller of gradual releases sends the events for these two triggers. Partitions never
-   * see them.
+   * If true, the rule sends an event when a gradual release is promoted. The release controller
+   * sends this event and that of `onRolledBack`, so partitions never see these two flags.
    */
   readonly onPromoted?: boolean | undefined;
   readonly onRolledBack?: boolean | undefined;
@@ -100,7 +103,10 @@ export function findDestination({ destinations }: EventsDocument, name: string):
   throw new ServerError("DESTINATION_NOT_FOUND", `There is no destination '${name}'`);
 }
 
-/** @throws ServerError `EVENT_SETTINGS_FULL` */
+/**
+ * Returns a copy of the document with a destination added or replaced.
+ * @throws ServerError `EVENT_SETTINGS_FULL`
+ */
 export function withDestination(
   document: EventsDocument,
   destination: EventDestination,
@@ -110,7 +116,10 @@ export function withDestination(
   return { ...document, destinations };
 }
 
-/** @throws ServerError `DESTINATION_NOT_FOUND`, `DESTINATION_IN_USE` */
+/**
+ * Returns a copy of the document without the named destination.
+ * @throws ServerError `DESTINATION_NOT_FOUND`, `DESTINATION_IN_USE`
+ */
 export function withoutDestination(document: EventsDocument, name: string): EventsDocument {
   const found = findDestination(document, name);
   const users = document.rules.filter((rule) => rule.destination === name).map((rule) => rule.name);
@@ -121,7 +130,10 @@ export function withoutDestination(document: EventsDocument, name: string): Even
   return { ...document, destinations: document.destinations.filter((each) => each !== found) };
 }
 
-/** @throws ServerError `DESTINATION_NOT_FOUND`, `EVENT_SETTINGS_FULL` */
+/**
+ * Returns a copy of the document with an event rule added or replaced.
+ * @throws ServerError `DESTINATION_NOT_FOUND`, `EVENT_SETTINGS_FULL`
+ */
 export function withRule(document: EventsDocument, rule: StoredEventRule): EventsDocument {
   findDestination(document, rule.destination);
   const rules = replace(document.rules, rule);
@@ -129,7 +141,10 @@ export function withRule(document: EventsDocument, rule: StoredEventRule): Event
   return { ...document, rules };
 }
 
-/** @throws ServerError `EVENT_RULE_NOT_FOUND` */
+/**
+ * Returns a copy of the document without the named event rule.
+ * @throws ServerError `EVENT_RULE_NOT_FOUND`
+ */
 export function withoutRule(document: EventsDocument, name: string): EventsDocument {
   const rules = document.rules.filter((rule) => rule.name !== name);
   if (rules.length < document.rules.length) return { ...document, rules };

@@ -1,5 +1,6 @@
 /**
- * Builds the event to deliver: either a handler's payload unchanged, or a rule's notice as JSON.
+ * Builds the event to deliver: either a payload that a handler sent, unchanged, or a JSON report
+ * that an invocation completed, failed or paused.
  */
 import { isUtf8 } from "node:buffer";
 import {
@@ -73,8 +74,8 @@ export function eventOf(
   if (notice === undefined) return { ...identity, headers, body: input.payload };
   const ended: EndNotice = JSON.parse(notice);
   const body = describeEnd(ended, input.payload, given.get(END_ERROR_HEADER));
-  // Prefer the notice's key: an event of a service without keys may be stored under its
-  // invocation's lineage.
+  // Prefer the key or id of the invocation that the event reports. For a service without keys, the
+  // event's own key may instead be the id of that invocation's lineage.
   const key = ended.key ?? ended.invocationId ?? identity.key;
   return { id: identity.id, key, headers, body: Buffer.from(body) };
 }

@@ -104,7 +104,10 @@ export function choiceOf<Key extends keyof typeof CHOICES>(
   throw invalidProperty(name, `is '${given}'; Stet supports ${supported}${hint}`);
 }
 
-/** @throws ServerError `KAFKA_PROPERTIES_INVALID` */
+/**
+ * Returns a numeric property, or its default if it is unset.
+ * @throws ServerError `KAFKA_PROPERTIES_INVALID`
+ */
 export function numberOf(properties: KafkaProperties, name: keyof typeof NUMBERS): number {
   const [usual, min, max] = NUMBERS[name];
   const given = textOf(properties, name);

@@ -39,7 +39,10 @@ export function strictClient(rules: AuthenticationRules, usesTls: boolean): type
     return new Error(`channel_binding=require needs SCRAM over TLS, but ${what}`);
   };
   class StrictClient extends pg.Client {
-    /** A pool always passes a callback. */
+    /**
+     * Connects, and checks each authentication request of the server. Only the callback form is
+     * supported, which is what a `pg` pool uses.
+     */
     override connect(done?: (error: never, client: never) => void): never {
       const { connection } = this;
       // The error to report if the server ends authentication at this point.

@@ -139,7 +139,7 @@ function tlsOf({ sslMode, options }: OutboxSettings, host: string): ConnectionOp
     ...(cert && { cert }),
     ...(key && { key }),
     ...(passphrase && { passphrase }),
-    // Node refuses versions before 1.2 in any case.
+    // Only a minimum of TLS 1.3 needs setting, since Node refuses versions before 1.2 anyway.
     ...(options["ssl_min_protocol_version"] === "TLSv1.3" && { minVersion: "TLSv1.3" }),
     // As in libpq, a configured CA is verified in every mode.
     rejectUnauthorized: checksName || ca !== undefined,

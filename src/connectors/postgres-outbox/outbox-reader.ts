@@ -13,12 +13,15 @@ import type { OutboxSettings } from "./outbox-settings.ts";
 import { type OutboxPoll, OutboxTable } from "./outbox-table.ts";
 import { findPrimary, type Primary } from "./primary.ts";
 
-/** The name of an outbox's only stream. */
+/**
+ * The stream name of an outbox subscription. An outbox table is read as a single ordered stream of
+ * rows.
+ */
 export const OUTBOX_STREAM = "outbox";
 const RETRY_MS = 1_000;
 /**
- * Minimum interval between row counts. With `COUNT_REST_FACTOR`, counting takes at most a twentieth
- * of the time, however large the table is.
+ * Minimum interval between counts of the waiting rows. It grows to `COUNT_REST_FACTOR` times a
+ * count's duration, so that counting takes at most a twentieth of the time.
  */
 const COUNT_EVERY_MS = 1_000;
 const COUNT_REST_FACTOR = 20;
@@ -28,8 +31,9 @@ const COUNT_REST_FACTOR = 20;
  */
 const FIND_PRIMARY_EVERY = { polls: 100, msMax: 10_000 };
 /**
- * While an old transaction is open, each poll reads all rows that were deleted since it began. Once
- * a poll reads `pagesMin` pages, the reader waits in proportion to the pages.
+ * Backoff for expensive polls. While an old PostgreSQL transaction is open, each poll scans all
+ * rows deleted since it began. From `pagesMin` table pages on, the reader waits in proportion to
+ * the pages read.
  */
 const SLOW_POLLS = { pagesMin: 1_000, msPerPage: 0.5, msMax: 10_000 };
 
@@ -149,8 +153,8 @@ export class OutboxReader implements RunningSource {
   async #poll(table: OutboxTable): Promise<OutboxPoll> {
     const { pagesMin, msPerPage, msMax } = SLOW_POLLS;
     let poll = await table.poll();
-    // The first poll after a batch reads the deleted rows once more and marks them as dead if
-    // possible, so measure again before slowing down.
+    // Poll again before slowing down: the first poll after a batch is expensive anyway, since
+    // PostgreSQL scans the deleted rows once more and marks them as dead if it can.
     if (poll.pages >= pagesMin && this.#slowMs === 0) poll = await table.poll();
     this.#slowMs = poll.pages < pagesMin ? 0 : Math.min(poll.pages * msPerPage, msMax);
     return poll;
@@ -194,8 +198,8 @@ export class OutboxReader implements RunningSource {
     while (records.length > 0) {
       const first = await this.#intake.deliver(OUTBOX_STREAM, records);
       if (first === undefined) return;
-      // Set aside all other bad rows in one step: a wrong name may occur in thousands of rows, and
-      // good rows wait behind them.
+      // Refuse all other bad rows in one step: a wrong handler name may occur in thousands of rows,
+      // and good rows wait behind them.
       const later = records.filter(({ offset }) => offset > first.offset);
       const others = await this.#intake.findPoison(OUTBOX_STREAM, later);
       await this.#refuse(table, [first, ...others]);

@@ -5,8 +5,8 @@ import { DEFAULT_TABLE } from "./table-definition.ts";
 
 export const PEM_OPTIONS = ["sslrootcert", "sslcert", "sslkey"];
 /**
- * Options that need the format `outbox-parameters`. Nodes of an earlier format cannot read a
- * subscription that has any of them.
+ * Options that are allowed only once the cluster has enabled the format feature
+ * `outbox-parameters`. Older nodes cannot read a subscription that has any of them.
  */
 export const FORMAT_GATED_OPTIONS = [
   ...["sslpassword", "ssl_min_protocol_version", "channel_binding", "require_auth"],

@@ -94,7 +94,7 @@ function decode(part: string): string {
   try {
     if (!/\0|%00/.test(part)) return decodeURIComponent(part);
   } catch {
-    // The error is thrown below.
+    // An invalid percent escape falls through to the error below.
   }
   throw malformed();
 }

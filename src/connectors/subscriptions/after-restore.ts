@@ -13,9 +13,9 @@ const SHARED_SOURCE =
   "get only some of the new rows. Resume the subscription once the original has stopped";
 
 /**
- * Returns a subscription as the restored cluster with this fingerprint inherits it. A subscription
- * that reads in a consumer group gets a separate group. Any other subscription deletes records from
- * its source, so it is paused until an operator resumes it.
+ * Adapts a subscription from a backup for the restored cluster, which `fingerprint` identifies. A
+ * subscription that reads in a consumer group gets a separate group. Any other subscription deletes
+ * records from its source, so it is paused until an operator resumes it.
  */
 export function inheritSubscription<Stored extends Subscription>(
   stored: Stored,

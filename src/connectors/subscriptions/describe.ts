@@ -22,15 +22,17 @@ export function subscriptionBody(
 }
 
 /**
+ * Builds a subscription's status for the admin API.
  * @param reports the reports of the nodes that read this subscription
- * @param measured the streams as measured at the source, if no node reads them
+ * @param measured the progress of its streams as measured at the source, if no node reads them
  */
 export function statusOf(
   subscription: Subscription,
   reports: readonly NodeReport[],
   measured: readonly StreamStatus[],
 ): SubscriptionStatus {
-  // While a stream moves between nodes, both may report it.
+  // Deduplicate by name: while a source stream moves from one node to another, both nodes may
+  // report it.
   const byName = new Map<string, StreamStatus & { readonly node: number | null }>();
   for (const { node, streams } of [{ node: null, streams: measured }, ...reports]) {
     for (const each of streams) byName.set(each.stream, { ...each, node });

@@ -30,8 +30,8 @@ import type { StoredSubscription } from "./subscription-registry.ts";
 const BATCH_CALLS_MAX = 256;
 const BATCH_BYTES_MAX = 256 * 1024;
 /**
- * Deliveries of more records than this run one at a time, however many streams have a backlog, so
- * that the logs keep capacity for handlers and other callers. Smaller deliveries do not wait.
+ * Deliveries of more source records than this run one at a time, so that a backlog leaves log
+ * capacity for handlers and other callers. Smaller deliveries do not wait.
  */
 const FEW_RECORDS = 64;
 const BACKOFF = { firstMs: 20, maxMs: 1_000 };
@@ -72,8 +72,8 @@ interface Delivery {
   readonly stream: string;
   readonly durable: Set<number>;
   /**
-   * The records of groups that `RecordGate` has admitted. They may already be durable, so a retry
-   * must not refuse them.
+   * By offset, the source records that `RecordGate` has admitted to a call group (debounce, batch
+   * or singleton). They may already be durable, so a retry must not refuse them.
    */
   readonly admitted: Map<number, SourceRecordPosition | undefined>;
 }
@@ -90,11 +90,11 @@ interface BatchQueue {
 }
 
 /**
- * Writes the records of a subscription as calls into the logs of their partitions.
+ * Writes the source records of a subscription as calls into the logs of Stet's partitions.
  *
- * A partition drops every call that is not above its highest offset. A batch is therefore sent only
- * when all earlier calls of its stream for that partition are durable. With that rule, any number
- * of concurrent senders is harmless.
+ * A partition drops a call as a duplicate unless its offset is above the highest that the partition
+ * has seen from that stream. A batch is therefore sent only when all earlier calls of its stream
+ * for that partition are durable. With that rule, any number of concurrent senders is harmless.
  */
 export class RecordFeeder {
   readonly #subscription: StoredSubscription;
@@ -132,7 +132,7 @@ export class RecordFeeder {
   ): Promise<readonly PoisonRecord[]> {
     const { wayIn, reader: options, refreshSchema } = this.#options;
     await refreshSchema();
-    // These calls are not sent, so they get no spans.
+    // These calls are built only for validation and never sent, so they are not traced.
     const reader = new RecordReader(this.#subscription, wayIn, { ...options, tracer: undefined });
     const [poison, calls]: [PoisonRecord[], NumberedCall[]] = [[], []];
     for (const record of records) {
@@ -158,8 +158,8 @@ export class RecordFeeder {
   }
 
   /**
-   * Makes one delivery attempt, in the steps that `#read` determines. Most deliveries need only one
-   * step.
+   * Makes one attempt to deliver source records, in the chunks that `#read` determines. Most
+   * deliveries need only one chunk.
    */
   async #handOver(delivery: Delivery, records: readonly StreamRecord[]) {
     const { stream, durable, admitted } = delivery;
@@ -181,9 +181,8 @@ export class RecordFeeder {
   }
 
   /**
-   * Converts the records of one step into calls. A step ends at a poison record, at the limit of
-   * calls that a group can hold back, or before a call whose singleton an earlier call of the step
-   * takes.
+   * Converts the next chunk of source records into calls. A chunk ends at a poison record, at the
+   * limit of calls that a call group can hold back, or before a second call for the same singleton.
    */
   #read(records: readonly StreamRecord[]) {
     const calls: ReadRecord[] = [];
@@ -259,7 +258,10 @@ export class RecordFeeder {
     await Promise.all(sent);
   }
 
-  /** Gives a record its position in its group. The record keeps that position across attempts. */
+  /**
+   * If a record's call belongs to a call group (debounce, batch or singleton), adds the record's
+   * source position to the request. The position stays the same across attempts.
+   */
   #admit({ stream, admitted }: Delivery, offset: number, request: InvocationRequest) {
     if (request.flow?.group === undefined) return request;
     if (!admitted.has(offset)) {

@@ -2,8 +2,8 @@ import type { Clock } from "#base/clock";
 import type { SourceStreamPosition } from "./source.ts";
 
 /**
- * Each low watermark adds a log record to every partition, so a stream that hardly advances reports
- * it less often.
+ * A stream that has advanced by `records` reports its low watermark every `everyMs`. Quieter
+ * streams report less often, since each report adds a log record to every partition.
  */
 const BUSY = { records: 1_000, everyMs: 30_000 };
 const QUIET_EVERY_MS = 300_000;
@@ -70,7 +70,8 @@ export class LowWatermarkReporter {
       await setLowWatermark(stream, position);
       this.#reported.set(stream, { ...position, atMs: clock.monotonicMs() });
     } catch {
-      // The source's next report retries this. Deliveries of its records report the problem.
+      // Ignore the failure: the source's next progress report retries, and record deliveries report
+      // any lasting problem.
     }
   }
 }

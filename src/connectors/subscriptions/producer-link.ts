@@ -14,7 +14,7 @@ export interface PartitionAccess {
   ids(): readonly number[];
   /** Returns the ids of the partitions that this node leads. */
   ledIds(): readonly number[];
-  /** Returns the format of the cluster. */
+  /** Returns the data format version that the cluster has enabled. */
   format(): number;
   partitionOf(id: InvocationId): number;
   request(partitionId: number, request: PartitionRequest): Promise<PartitionReply>;

@@ -77,8 +77,8 @@ export class RecordReader {
     if (entry === undefined || entry.deprecatedDeployment !== undefined) {
       throw new Error(`The sink ${service}/${handler} has no usable deployment. Register one`);
     }
-    // If the service gains or loses keys, a record maps to a different partition, where its offset
-    // would not be deduplicated.
+    // Refuse if the service has changed between keyed and unkeyed: a record would then map to a
+    // different partition, where its offset would not be deduplicated.
     const hadKeys = this.#subscription.sinkType !== "service";
     if (hadKeys === (entry.plainTarget.serviceType !== "service")) return entry;
     throw new Error(

@@ -12,16 +12,21 @@ import type { StoredSubscription, SubscriptionRegistry } from "./subscription-re
 
 /** Interval for checking which partitions this node leads, and which subscriptions are stuck. */
 const RECONCILE_MS = 500;
-/** A problem that ends sooner, such as a reconnect, is not reported as a condition. */
+/**
+ * Time that a subscription's problem must last before it is reported as a health condition. A
+ * reconnect ends sooner.
+ */
 const STUCK_AFTER_MS = 10_000;
-/** Maximum number of subscriptions that a condition lists. */
+/** Maximum number of stuck subscriptions that a health condition lists. */
 const NAMED_MAX = 3;
 
 export interface SubscriptionRunnerOptions extends RunningSubscriptionOptions {
   readonly registry: SubscriptionRegistry;
   readonly conditions: Conditions;
   kindOf(source: string): Promise<SourceKind>;
-  /** Whether the subscription's sink is still paused after a restore of the cluster. */
+  /**
+   * Whether the service that the subscription calls is still paused after a restore of the cluster.
+   */
   isHeld(subscription: StoredSubscription): boolean;
 }
 
@@ -38,7 +43,10 @@ export class SubscriptionRunner {
   >();
   /** Subscriptions that are being started or stopped. */
   readonly #changing = new Map<string, Promise<void>>();
-  /** The latest epoch that this node has sent to each partition. */
+  /**
+   * By partition, the latest epoch (version) of the subscription list that this node has sent to
+   * it.
+   */
   readonly #sentEpochs = new Map<number, number>();
   #nextReconcile: ScheduledCall | undefined;
   #isClosed = false;

@@ -39,8 +39,8 @@ export interface RunningSubscriptionOptions {
   readonly logger: Logger;
   refreshSchema(): Promise<unknown>;
   /**
-   * Pauses the subscription. Both `halt` and `settle` do nothing if its position has changed since
-   * it was read.
+   * Pauses the subscription on behalf of its source. Does nothing if its stored position has
+   * changed since `subscription` was read. The same holds for `settle`.
    */
   halt(subscription: Subscription, reason: string): Promise<Subscription>;
   settle(subscription: Subscription, placement: SubscriptionPosition): Promise<void>;
@@ -81,7 +81,7 @@ export class RunningSubscription {
     this.subscription = subscription;
     this.#clock = options.clock;
     const { signal } = this.#stopping;
-    // Each stream adds a listener while it delivers.
+    // Lift the listener limit: each source stream adds an abort listener while it delivers.
     setMaxListeners(0, signal);
     const logger = options.logger.child({ subscription: subscription.id });
     const feeder = new RecordFeeder(subscription, {

@@ -43,7 +43,8 @@ export function typeOfSink(
   if (isOpen && (service === ANY_NAME || schema.serviceType(service) !== undefined))
     return undefined;
   const found = schema.resolveHandler(service, handler);
-  // Only sources whose records can name a handler can also name a scope.
+  // Refuse a service that requires a scope, unless the source's records can name their own target,
+  // which includes the scope.
   if (found !== undefined && !namesTargets && lacksScope(schema, { service, scope: undefined })) {
     throw invalidSubscription(
       `${describeMissingScope(service)}, and the records of this source have none. ` +

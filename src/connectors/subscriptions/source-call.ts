@@ -27,7 +27,10 @@ export interface SourceCall {
   readonly wayIn: WayIn;
   readonly entry: HandlerEntry;
   readonly record: StreamRecord;
-  /** True if the subscription itself names the service, which may then be private. */
+  /**
+   * True if the subscription, rather than the record, names the service. The service may then be
+   * private.
+   */
   readonly isChosen: boolean;
 }
 

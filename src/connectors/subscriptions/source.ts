@@ -40,7 +40,9 @@ export interface Subscription {
   /** The reason for the pause, if the source paused the subscription. */
   readonly pauseReason: string | undefined;
   readonly createdAtMs: number;
-  /** The fingerprint of this cluster, if it inherited the subscription through a restore. */
+  /**
+   * The fingerprint (identity) of this cluster, if the subscription came from a restored backup.
+   */
   readonly restoredIn?: string;
 }
 
@@ -75,7 +77,7 @@ export interface SeekTarget {
 export interface SubscriptionPosition
   extends Required<Pick<Subscription, "identity" | "startOffsets">> {
   /**
-   * The effect on earlier offsets:
+   * The effect of the new position on the offsets that the partitions have stored so far:
    * - `kept`: they still count.
    * - `superseded`: the source has new streams.
    * - `void`: the partitions must drop them, and refuse readers that still use them.
@@ -96,8 +98,7 @@ export interface SourceKind {
   /**
    * Validates a new subscription, and returns the source and options to store, with defaults filled
    * in.
-   *
-   * @param format the format of the cluster
+   * @param format the data format version that the cluster has enabled
    */
   check(wanted: NewSubscription, format: number): Promise<CheckedSubscription>;
   /**
@@ -219,7 +220,7 @@ export interface ProgressQueries {
    * them.
    */
   streams(): Promise<readonly string[] | undefined>;
-  /** The format of the cluster. */
+  /** The data format version that the cluster has enabled. */
   format(): number;
 }
 
@@ -248,8 +249,8 @@ export interface SourceContext extends ProgressQueries {
   findPoison(stream: string, records: readonly StreamRecord[]): Promise<readonly PoisonRecord[]>;
   /**
    * Reports that the records before an offset are durable or were skipped. A source that retains
-   * its records calls this when it starts a stream and every few seconds, which keeps `standing`
-   * current.
+   * its records calls this when it starts a stream and every few seconds, which keeps the
+   * partitions' resume offset current.
    */
   reached(stream: string, position: SourceStreamPosition): void;
   /**

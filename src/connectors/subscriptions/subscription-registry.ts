@@ -8,10 +8,14 @@ import type { Subscription } from "./source.ts";
 
 export interface StoredSubscription extends Subscription {
   /**
-   * The document's epoch when the subscription was created, or at the last seek of all its streams.
+   * The subscription document's `epoch` at the time this subscription was created, or at the last
+   * seek of all its streams.
    */
   readonly epoch: number;
-  /** For each stream with an individual seek in this epoch, the generation of that seek. */
+  /**
+   * For each stream that was repositioned individually in this epoch, the subscription's
+   * `generation` after that seek.
+   */
   readonly soughtStreams: Readonly<Record<string, number>>;
 }
 
@@ -113,8 +117,9 @@ export class SubscriptionRegistry {
 }
 
 /**
- * Adapts a document that another cluster wrote. All nodes of a restored cluster derive the same
- * result, so the next change can store it.
+ * Loads the subscription document, and adapts its subscriptions if it comes from another cluster's
+ * backup. All nodes of the restored cluster derive the same result, so the next change can store
+ * it.
  */
 function readDocument(written: WrittenDocument, own: string): SubscriptionDocument {
   const { epoch, subscriptions, fingerprint = own } = written;

@@ -51,7 +51,9 @@ export interface SubscriptionServiceOptions {
   format(): number;
   /** @throws ServerError `SUBSCRIPTION_INVALID` for an unknown scheme */
   kindOf(source: string): Promise<SourceKind>;
-  /** Whether the subscription's sink is still paused after a restore of the cluster. */
+  /**
+   * Whether the service that the subscription calls is still paused after a restore of the cluster.
+   */
   isHeld(subscription: Subscription): boolean;
   progressOf(subscription: StoredSubscription): ProgressQueries;
   /** Collects the subscription reports of all reachable nodes. */
@@ -212,8 +214,8 @@ export class SubscriptionService {
         const moved = { generation: last + 1, ...position };
         if (stream === undefined) return { ...moved, epoch, sinkType, soughtStreams: {} };
         if (earlier === "void") return { ...moved, epoch, soughtStreams: {} };
-        // The other streams keep their offsets in the partitions, so that none of their records is
-        // repeated.
+        // Record the seek for this stream only. The other streams keep their stored offsets, so
+        // that none of their records is delivered again.
         return { ...moved, soughtStreams: { ...soughtStreams, [stream]: moved.generation } };
       });
       this.#measures.delete(id);

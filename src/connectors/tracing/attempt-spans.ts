@@ -43,8 +43,8 @@ export function traceAttempt(attempt: BegunAttempt, recorder: SpanRecorder): Att
   const traced = recorder.sampler.find(id, input);
   if (traced !== undefined) return new SampledAttempt(attempt, traced, recorder);
   if (input.traceParent !== undefined) return new UnsampledAttempt(input.traceParent);
-  // Send an unsampled context, because without any a deployment would start a new trace for every
-  // call.
+  // Send a trace context marked as unsampled. Without any context, the deployment would start a new
+  // trace for every call.
   const part = deriveSpanId(id, input.createdAtMs);
   return new UnsampledAttempt(`00-${part}${part}-${part}-00`);
 }

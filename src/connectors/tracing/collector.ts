@@ -142,7 +142,10 @@ async function overGrpc(
   };
 }
 
-/** @param status replaces the collector's own message, which may echo the node's credentials */
+/**
+ * Converts a gRPC error to a throttling error, a permanent error, or leaves it as retryable.
+ * @param status replaces the collector's own message, which may echo the node's credentials
+ */
 function grpcRefusalOf(error: ServiceError, status: string): Error {
   const isRetried = RETRIED_GRPC_STATUSES.includes(error.code);
   const [details] = error.metadata.get("grpc-status-details-bin");

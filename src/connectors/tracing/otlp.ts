@@ -29,7 +29,7 @@ export function createCodec(isJson: boolean, attributes: Attributes): OtlpCodec 
       try {
         return Number(serializer.deserializeResponse(answer).partialSuccess?.rejectedSpans) || 0;
       } catch {
-        return 0; // The response's status said that all were accepted.
+        return 0; // The body is unreadable, but the status said that all spans were accepted.
       }
     },
   };

@@ -132,8 +132,8 @@ function startSpan(traced: TracedInvocation, timeMs: number): Span {
 const QUEUES = { key: "key", group: "group", tickets: "limit", arrival: "limit" } as const;
 
 /**
- * Returns the span for the time since the row last changed, during which the invocation did not
- * run.
+ * Returns the span for the time that an invocation spent not running, since its status last
+ * changed.
  */
 function waitSpan(traced: TracedInvocation, status: InvocationStatus, endMs: number): Span {
   const queue = queueKindOf(status);

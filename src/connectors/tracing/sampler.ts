@@ -58,8 +58,8 @@ export class Sampler {
 
   #isSampled(id: InvocationId, { traceParent, invokedBy }: TraceOrigin): boolean {
     if (traceParent !== undefined) return isSampledIn(traceParent);
-    // A call from a traced handler would have a context, so this one is not sampled. Calls without
-    // any parent, as from schedules, are sampled by id.
+    // A call from a handler that has no trace context is not sampled, since a traced handler would
+    // have passed one. Calls without any parent, as from schedules, are sampled by id.
     return invokedBy?.kind !== "service" && this.admits(id, undefined);
   }
 }

@@ -61,8 +61,8 @@ const ADDRESS = "an address such as http://collector:4317 or otlp+http://collect
 const LONG_TIMEOUT_MS = 3_600_000;
 
 /**
- * Returns the variable names of an option. The name for traces takes precedence over the name for
- * all signals.
+ * Returns the two environment variables for an OTLP option: the one for traces, which takes
+ * precedence, and the general one.
  */
 function option(name: string): readonly [string, string] {
   return [`${OTLP}_TRACES_${name}`, `${OTLP}_${name}`];
@@ -80,8 +80,8 @@ export function readSettings(
   warn: Warn,
 ): TracingSettings {
   const variables = new OtelVariables(environment, warn);
-  // The node has already acted on values that turn tracing off. Read these only to warn about
-  // invalid values.
+  // Read these variables only to warn about invalid values. If they turned tracing off, the node
+  // would not have come this far.
   variables.isTrue("OTEL_SDK_DISABLED");
   variables.oneOf("OTEL_TRACES_EXPORTER", ["otlp", "none"]);
   const address =

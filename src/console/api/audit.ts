@@ -11,7 +11,10 @@ export interface AuditQuery {
   readonly since: string;
 }
 
-/** @param before only entries with a lower number are returned */
+/**
+ * Fetches a page of the audit log.
+ * @param before only entries with a lower number are returned
+ */
 export function listAudit(
   { text, result, access, since }: AuditQuery,
   { before, signal }: { readonly before?: number; readonly signal?: AbortSignal } = {},

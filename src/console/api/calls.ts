@@ -16,7 +16,10 @@ export function callHandler(body: CallBody): Promise<CallAcceptedReply> {
   return request(["stet", "invocations"], { method: "POST", json: body });
 }
 
-/** Completes a wait of an invocation. */
+/**
+ * Manually resolves or rejects something that an invocation is waiting for, such as an awakeable or
+ * a promise.
+ */
 export function completeWait(id: string, body: CompleteBody): Promise<unknown> {
   return request(["stet", "invocations", id, "complete"], { method: "POST", json: body });
 }
@@ -41,7 +44,7 @@ export async function moveToDeployment(
   if (state === "paused") return move();
   await changeInvocation(id, "pause");
   return move().catch(async (error: unknown) => {
-    // A move that is refused must not leave the run paused.
+    // If the move to the other deployment is refused, undo the pause.
     await changeInvocation(id, "resume");
     throw error;
   });

@@ -70,8 +70,8 @@ export async function requestLive<T extends object>(
   // Use the browser's default `accept` header, so that the start page's preloaded response matches.
   const accept = { accept: "*/*" };
   const headers = name === undefined ? accept : { ...accept, "if-none-match": name };
-  // The first request waits only briefly, since invocations in flight can be shown before the index
-  // is built.
+  // The first request waits only briefly for the server's invocation index, since invocations in
+  // flight can be shown before it is built.
   const wait = name === undefined ? "300ms" : hasManyTabs() ? "1s" : "30s";
   const query = { ...options.query, wait };
   const response = await send(path, { ...options, query, headers });
@@ -104,8 +104,8 @@ export async function fetchBytes(path: readonly string[]): Promise<Uint8Array> {
 async function send(path: readonly string[], options: RequestOptions): Promise<Response> {
   const { method = "GET", json, signal } = options;
   const headers: Record<string, string> = { accept: "application/json", ...options.headers };
-  // Set this even without a body, against CSRF: a page of another site cannot send it, whatever a
-  // proxy does to `host`.
+  // Set the JSON content type even without a body, against CSRF: a page of another site cannot send
+  // it, whatever a proxy does to `host`.
   if (method !== "GET") headers["content-type"] = "application/json";
   const body = json === undefined ? {} : { body: printJson(json) };
   // Bypass the cache, or the back button would show stale responses. For long polls, the node

@@ -9,7 +9,10 @@ import { listInvocations } from "./invocations.ts";
 
 export interface FlowRule extends FlowSettings {
   readonly pattern: string;
-  /** The pattern as its author wrote it, if `pattern` contains hashes in place of names. */
+  /**
+   * The rule's pattern as its author wrote it. Set only if `pattern` has hashes in place of the
+   * names.
+   */
   readonly written?: string | undefined;
   /** The concurrency is unlimited if this is missing. */
   readonly concurrency?: number | undefined;
@@ -26,15 +29,15 @@ export interface FlowRule extends FlowSettings {
 export interface RuleUsageRow {
   readonly pattern: string;
   /**
-   * The scope and limit key. It is missing for the total, whose `running` is that of the busiest
-   * one.
+   * The scope and limit key that this row covers. Missing in the row for the rule's total, whose
+   * `running` is the highest count of any scope and limit key.
    */
   readonly name?: string;
   readonly running: number;
   readonly waiting: number;
   /**
-   * Number of calls that wait for this rule, and not for another rule on their path. Missing if
-   * that is all of them.
+   * Number of the waiting calls that this rule itself holds back, rather than another rule that
+   * applies to them. Missing if it equals `waiting`.
    */
   readonly held?: number;
 }

@@ -3,18 +3,24 @@ import type { InvocationList } from "#core/api-types/lists";
 import { requestLive } from "./client.ts";
 
 export interface ListQuery {
-  /** The filter, in the words of the search field. */
+  /** The filter expression, as typed in the search field. */
   readonly show: string;
   readonly sort?: string | undefined;
   readonly after?: string | undefined;
   readonly limit?: number;
-  /** Also returns business fields, and the beginnings of inputs and results. */
+  /**
+   * Also returns each invocation's business fields (such as an order number), and the beginnings of
+   * its input and result.
+   */
   readonly about?: true;
 }
 
 const LIMIT = 200;
 
-/** @param known the previous response, if the request should wait for a change */
+/**
+ * Fetches a page of invocations.
+ * @param known the previous response, if the request should wait for a change
+ */
 export function listInvocations(
   { show, sort, after, about, limit = LIMIT }: ListQuery,
   signal?: AbortSignal,

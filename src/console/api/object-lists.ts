@@ -1,11 +1,14 @@
-/** Finds objects by the values of their index. */
+/** Finds virtual objects by their indexed state values. */
 import type { ObjectListQuery, ObjectListWithFields } from "#core/api-types/object-lists";
 import { request } from "./client.ts";
 
 /** Maximum number of pages that one search reads while they are empty. */
 const PAGES_MAX = 20;
 
-/** @param query searches all scopes if it has no `scope` */
+/**
+ * Searches a service's objects by their indexed state values, skipping empty pages.
+ * @param query searches all scopes if it has no `scope`
+ */
 export async function findObjects(
   service: string,
   query: ObjectListQuery & { readonly scope?: string },

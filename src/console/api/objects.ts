@@ -3,7 +3,10 @@ import type { ListedObject, ObjectList, ObjectView, StateWritten } from "#core/a
 import { request, requestLive } from "./client.ts";
 
 const PREVIEW_BYTES = 4_000;
-/** The preview size for values that have to be written back unchanged. */
+/**
+ * Bytes to fetch of each state value when the values are needed in full, to write them back
+ * unchanged.
+ */
 const WHOLE_BYTES = 1_000_000;
 
 /** The first keys of a service. */

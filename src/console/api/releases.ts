@@ -25,7 +25,10 @@ export function changeShare(id: string, percent: number): Promise<ReleaseReply> 
   return request([...PATH, id], { method: "PATCH", json: { percent } });
 }
 
-/** Replaces a release's steps. The first step becomes its new share. */
+/**
+ * Replaces the steps (traffic percentages) of a gradual release. The first step becomes its current
+ * share of calls.
+ */
 export function changeSteps(id: string, steps: readonly number[]): Promise<ReleaseReply> {
   return request([...PATH, id], { method: "PATCH", json: { steps } });
 }
@@ -34,7 +37,7 @@ export function endRelease(id: string, how: "promote" | "roll-back"): Promise<Re
   return request([...PATH, id, how], { method: "POST" });
 }
 
-/** Forecasts which objects a promotion would make expire sooner. */
+/** Forecasts which virtual objects would expire sooner if this gradual release were promoted. */
 export async function forecastPromotion(id: string): Promise<readonly ExpiryForecast[]> {
   const options = { method: "POST", query: { dry_run: "true" } } as const;
   return forecastExpiry(await request<ReleaseReply>([...PATH, id, "promote"], options));

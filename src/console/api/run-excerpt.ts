@@ -19,7 +19,10 @@ const STEPS_MAX = 8;
 const ENTRIES = 2 * STEPS_MAX + 1;
 const PREVIEW_BYTES = "4096";
 
-/** @param seesPayloads false for roles that may not read journals */
+/**
+ * Fetches an invocation with the last few steps of its journal.
+ * @param seesPayloads false for roles that may not read journals
+ */
 export async function getRunExcerpt(
   id: string,
   seesPayloads: boolean,

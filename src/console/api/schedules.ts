@@ -25,7 +25,10 @@ export function getSchedule(name: string, signal: AbortSignal): Promise<Schedule
   return request([...PATH, name], { signal, keeps });
 }
 
-/** @param revision the revision that was read, or 0 for a new schedule */
+/**
+ * Creates or replaces a schedule.
+ * @param revision the revision that was read, or 0 for a new schedule
+ */
 export function putSchedule(
   name: string,
   definition: unknown,

@@ -40,7 +40,10 @@ export function changeSettings(service: string, json: object): Promise<DryRunExp
   return request(["services", service], { method: "PATCH", json });
 }
 
-/** Completes a dry run's expiry forecast, by counting the objects that it did not reach. */
+/**
+ * Completes a dry run's forecast of which virtual objects would expire sooner, by counting the
+ * objects that the dry run did not scan.
+ */
 export function forecastExpiry({ expiry = [] }: DryRunExpiry): Promise<readonly ExpiryForecast[]> {
   return Promise.all(
     expiry.map((first) =>

@@ -17,7 +17,10 @@ const LAST_APPENDS = "2000";
 
 const pathOf = (stream: string) => ["stet", "streams", "by-name", stream];
 
-/** @param words a prefix of stream names, optionally after `@scope/` */
+/**
+ * Lists the streams that match a search text.
+ * @param words a prefix of stream names, optionally after `@scope/`
+ */
 export async function listStreams(
   words: string,
   hundreds: number,

@@ -6,7 +6,10 @@ import type { Summary } from "#core/api-types/lists";
 import type { Outlook, Traffic } from "#core/api-types/overview";
 import { request, requestLive } from "./client.ts";
 
-/** @param known the previous response, if the request should wait for a change */
+/**
+ * Fetches the overview's counts, rates and failure causes.
+ * @param known the previous response, if the request should wait for a change
+ */
 export function getSummary(signal: AbortSignal, known?: Summary): Promise<Summary> {
   return requestLive(["stet", "summary"], { signal }, known);
 }
@@ -15,7 +18,10 @@ export function getOutlook(signal: AbortSignal): Promise<Outlook> {
   return request(["stet", "outlook"], { signal });
 }
 
-/** @param known the previous response, if the request should wait for a change */
+/**
+ * Fetches the call traffic between services.
+ * @param known the previous response, if the request should wait for a change
+ */
 export function getTraffic(signal: AbortSignal, known?: Traffic): Promise<Traffic> {
   return requestLive(["stet", "traffic"], { signal }, known);
 }

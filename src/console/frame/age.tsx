@@ -25,7 +25,8 @@ export function freshnessOf(answer: unknown, isLive: boolean): Freshness {
 type Source = Signal<Freshness | undefined>;
 
 /**
- * One signal for each mounted resource. A page requests its main data first, so that comes first.
+ * The freshness signals of all mounted data resources. The page's main data is first, since it is
+ * requested first.
  */
 const sources = signal<readonly Source[]>([]);
 

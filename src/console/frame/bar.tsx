@@ -38,7 +38,7 @@ export function TopBar({ pages }: { readonly pages: readonly Page[] }) {
       <button type="button" class="plain more-pages" popovertarget="more-pages">
         More
       </button>
-      {/* The key recreates the menu for each page, which closes it. */}
+      {/* The `key` prop remounts the menu when the page changes, which closes the menu. */}
       <nav id="more-pages" popover="auto" key={current} aria-label="More">
         {pages
           .filter(({ name }) => RARE.has(name) && name !== current)
@@ -51,8 +51,8 @@ export function TopBar({ pages }: { readonly pages: readonly Page[] }) {
         class="find"
         title="Find a run, a service, a page, an action: /"
         aria-label="Find"
-        // Do not take the focus: it would return here when the dialog closes, and Enter would press
-        // the button again.
+        // Keep the search button from taking the focus: the focus would return to it when the
+        // dialog closes, and Enter would reopen the dialog.
         onMouseDown={(event) => event.preventDefault()}
         onClick={() => {
           finderIsOpen.value = true;

@@ -32,7 +32,8 @@ export function Finder({ pages }: { readonly pages: readonly Page[] }) {
     text.value = "";
     chosen.value = 0;
     dialog.current?.showModal();
-    // Failures are ignored: without these names the field still finds everything else.
+    // Ignore failures to load the names of services and saved views: the search still finds
+    // everything else.
     loading.current = Promise.allSettled([
       serviceNames().then((names) => (services.value = names)),
       listViews().then((all) => (views.value = all.map(({ name }) => name))),

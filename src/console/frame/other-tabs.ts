@@ -7,11 +7,13 @@ import { LIVE_MS } from "./live-pace.ts";
 const EVERY_MS = 5_000;
 const FORGOTTEN_MS = 12_000;
 /**
- * With this many other tabs, this tab's long poll and its other requests use up the connections.
+ * Number of other visible tabs at which this tab's long poll and other requests would use up the
+ * browser's connections to the host.
  */
 const OTHER_TABS_MAX = 3;
 /**
- * Short polls make the server recompute its counts more often, so the pause between them is longer.
+ * The pause between polls while many tabs are open. It is longer because their short polls make the
+ * server recompute its counts more often.
  */
 const CROWDED_PAUSE_MS = 3_000;
 

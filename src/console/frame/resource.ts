@@ -31,8 +31,8 @@ const RETRY_MS_MAX = 30_000;
 const BEHIND_MS = 2_000;
 
 /**
- * Loads data whenever `what` changes, and polls while the tab is visible. Failed requests are
- * retried with exponential backoff, unless a retry cannot help.
+ * Loads data whenever the request key `what` changes, and polls while the tab is visible. Failed
+ * requests are retried with exponential backoff, unless a retry cannot help.
  *
  * @param load receives its previous result, or undefined after a refresh
  * @param everyMs returns the delay before the next request, or undefined if the response will not
@@ -43,7 +43,8 @@ export function useResource<T>(
   load: (signal: AbortSignal, known: T | undefined) => Promise<T>,
   everyMs: (value: T) => number | undefined = () => undefined,
 ): ResourceHandle<T> {
-  // Create a new signal for each `what`, so that no frame shows the response to another request.
+  // Create a new state signal for each request key, so that the page never renders the response to
+  // a different request.
   const state = useMemo(
     () => signal<Resource<T>>({ value: undefined, problem: undefined }),
     [what],

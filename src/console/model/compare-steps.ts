@@ -25,8 +25,8 @@ export function compareSteps(left: readonly Step[], right: readonly Step[]): rea
     }
     const inRight = distanceTo(one, right, j);
     const inLeft = distanceTo(other, left, i);
-    // The left step has the nearer match in the right run, so treat the right run's steps before
-    // that match as missing on the left.
+    // Skip the right run's step, as missing on the left, if the left run has ended or its step has
+    // the nearer match in the other run.
     if (other !== undefined && (one === undefined || inRight < inLeft)) {
       pairs.push({ left: undefined, right: other, isSame: false });
       j += 1;

@@ -28,7 +28,8 @@ export function completeSql(
   isExplicit = false,
 ): Completion | undefined {
   const blank = (part: string) => part.replace(NO_CODE, (found) => "'".repeat(found.length));
-  // Append a probe letter. It is blanked out if the caret is in a string literal or a comment.
+  // Detect whether the caret is in a string literal or a comment: append a letter, and see whether
+  // it is blanked out with them.
   const before = blank(`${text.slice(0, caret)}x`);
   if (!before.endsWith("x")) return undefined;
   const word = /\w*$/.exec(before.slice(-200, -1))?.[0] ?? "";

@@ -10,7 +10,7 @@ export interface Flame {
   readonly step: Step;
   /** The run that the step belongs to. */
   readonly runId: string;
-  /** The index of the parent call among the flames, or -1 for steps of the root run. */
+  /** The index of the parent call's bar in the flame chart, or -1 for steps of the root run. */
   readonly parent: number;
   readonly startMs: number;
   /** The end of the step, or of its callee's steps if they end later. */
@@ -109,8 +109,8 @@ export function busyTimes(
  * those inside its calls.
  */
 export function criticalFlames(flames: readonly Flame[]): ReadonlySet<Flame> {
-  // Use the step's own end: the flame of a send extends to the callee's end, but the run did not
-  // wait for that.
+  // Use the step's own end: the bar of a one-way call extends to the callee's end, but the run did
+  // not wait for that.
   const spans = flames.map((flame, at) => {
     return { ...flame, at, endMs: flame.step.endMs ?? flame.endMs };
   });

@@ -12,7 +12,7 @@ export type HealthIssue = ProblemCause | FailingSchedule;
 
 /** A change counts as "just before" a problem if it happened at most this long before. */
 const BEFORE_MS = 60 * 60_000;
-/** A queue younger than this indicates a busy key, not a blocked one. */
+/** Minimum age of an object's queue for its key to count as blocked rather than just busy. */
 const QUEUED_MS_MIN = 10_000;
 
 export function isCause(issue: HealthIssue): issue is ProblemCause {
@@ -45,7 +45,7 @@ export function listIssues(
 export interface Headline {
   readonly strong: string;
   readonly rest: string;
-  /** The state that determines the colour of `strong`. */
+  /** The run state that determines the colour of the headline's emphasized part. */
   readonly state: string;
   readonly lead: string;
 }
@@ -69,8 +69,8 @@ export function headlineOf(
   const of = (state: string) =>
     loud.filter(isCause).filter((cause) => (cause.stalled ? "stalled" : cause.state) === state);
   const total = (state: string) => sum(of(state).map(({ count }) => count));
-  // If any failures are active, include causes that have ended too, so that the count matches the
-  // chart.
+  // While any failure cause is active, also count the failures of causes that are over, so that the
+  // number matches the activity chart.
   const unknown = issues.filter(isCause).filter((each) => each.state === "failed" && !each.known);
   const failed = of("failed").length === 0 ? 0 : sum(unknown.flatMap(({ history }) => history));
   const keys = of("queued").length;
@@ -97,7 +97,7 @@ export function headlineOf(
       text: `${counted(count, noun)} ${plural(count, one, many)}`,
     }));
   const { queued = 0, waiting = 0, scheduled = 0, running = 0 } = counts;
-  // If there is no worse problem, blocked keys make the headline.
+  // If there is no worse problem, the headline reports the objects whose queues are blocked.
   const isQueueFirst = clauses.length === 0 && keys > 0;
   const others = [
     phrase(queued - (isQueueFirst ? total("queued") : 0), "is queued", "are queued") +

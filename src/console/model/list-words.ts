@@ -25,7 +25,9 @@ export function wordsOf(filter: string): readonly ListWord[] {
   });
 }
 
-/** Maps absolute time words to the relative words that the user typed. */
+/**
+ * Maps each absolute time in a filter to the relative form that the user typed, such as `since:1h`.
+ */
 const typedTimes = new Map<string, string>();
 
 /**

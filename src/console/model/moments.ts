@@ -32,7 +32,7 @@ export function stepAsOf(step: Step, atMs: number): Step {
 
 /** A state entry as it was at an earlier time. */
 export interface StateValueAsOf extends Omit<PastValue, "source"> {
-  /** `written` means that the value was written while the run was in progress. */
+  /** The origin of the value. `written` means that it was written while the run was in progress. */
   readonly source: PastValue["source"] | "written";
   /** The value at the end of the run, if the entry is written after the chosen time. */
   readonly becomes?: PastValue["value"];

@@ -41,7 +41,7 @@ export function nameOfRun({
   state,
 }: ListedInvocation): string {
   if (field !== undefined) return `${field.name} ${field.value}`;
-  // All runs in a queue have the same key, so the key would not tell them apart.
+  // Do not name a queued run by its object's key, which all runs in that queue share.
   if (key !== null && state !== "queued") return key;
   const [first] = input ? pairsOf(input) : [];
   return first === undefined ? shortId(id) : `${first.name} ${first.value}`.trim();

@@ -48,7 +48,10 @@ export function printTarget(target: Omit<TargetView, "scope"> | null): string {
   return [service, key, handler].filter((part) => part !== null).join(" / ");
 }
 
-/** @param byteCount negative if the value is binary */
+/**
+ * Builds a payload from the possibly truncated text that the API sends.
+ * @param byteCount the size of the whole value, negated if the value is binary
+ */
 function payloadOf(text: string | null | undefined, byteCount = 0): Payload | undefined {
   if (text === null || text === undefined) return undefined;
   const length = Math.abs(byteCount);

@@ -1,4 +1,7 @@
-/** Keeps the latest messages of a stream for display, and marks those that a reset discarded. */
+/**
+ * Keeps the latest messages of a stream for display, and marks those that a later reset message has
+ * discarded.
+ */
 import type { StreamMessagePage } from "#core/api-types/streams";
 import { escapeInvisible, truncateMiddle } from "./format.ts";
 

@@ -14,14 +14,14 @@ export interface TokenReply extends AccessRights {
   readonly expires_at?: string | undefined;
 }
 
-/** `GET /stet/access/tokens` */
+/** The response to `GET /stet/access/tokens`. */
 export interface TokenList {
   readonly tokens: readonly TokenReply[];
   /** Missing if the node has no identity provider. */
   readonly sessions?: readonly TokenReply[] | undefined;
 }
 
-/** `POST /stet/access/tokens` */
+/** The response to `POST /stet/access/tokens`: the new token, including its secret. */
 export interface CreatedToken extends TokenReply {
   readonly token: string;
 }
@@ -33,12 +33,12 @@ export interface Provider {
   readonly title: string;
 }
 
-/** `GET /stet/access/providers` */
+/** The response to `GET /stet/access/providers`: the identity providers for sign-in. */
 export interface ProviderList {
   readonly providers: readonly Provider[];
 }
 
-/** `POST /stet/access/sign-in` */
+/** The response to `POST /stet/access/sign-in`, which starts a sign-in at an identity provider. */
 export interface SignInStart {
   /** The provider's page to open in the browser. */
   readonly location: string;
@@ -46,7 +46,7 @@ export interface SignInStart {
   readonly attempt: string;
 }
 
-/** `POST /stet/access/device` */
+/** The response to `POST /stet/access/device`, which starts a sign-in with a device code. */
 export interface DeviceSignInStart {
   readonly device_code: string;
   readonly user_code: string;
@@ -57,7 +57,7 @@ export interface DeviceSignInStart {
   readonly lifetime_ms: number;
 }
 
-/** `GET /stet/access/callback`, for programs. */
+/** The session that `GET /stet/access/callback` returns to a program after a successful sign-in. */
 export interface SignedIn extends AccessRights {
   readonly name: string;
   readonly token: string;
@@ -67,13 +67,18 @@ export interface SignedIn extends AccessRights {
 /** `POST /stet/access/device/session`: the session, or the reason why there is none yet. */
 export type DeviceSession = SignedIn | { readonly reason: string };
 
-/** `PUT /stet/access/authority` */
+/**
+ * The response to `PUT /stet/access/authority`, which replaces the cluster's certificate authority.
+ */
 export interface ReplacedAuthority {
   /** The path of the CA certificate on the node's machine. */
   readonly ca: string;
 }
 
-/** `POST /stet/access/authority` */
+/**
+ * The response to `POST /stet/access/authority`, which makes a node the cluster's certificate
+ * authority.
+ */
 export interface CreatedAuthority {
   /** The path of the CA certificate; missing if the node's certificates come from elsewhere. */
   readonly ca?: string | undefined;
@@ -81,35 +86,47 @@ export interface CreatedAuthority {
   readonly has_tokens: boolean;
 }
 
-/** `POST /stet/access/join-tokens` */
+/**
+ * The response to `POST /stet/access/join-tokens`: a one-time token with which a new node gets its
+ * certificate.
+ */
 export interface CreatedJoinToken {
   readonly node: string;
   readonly join_token: string;
   readonly expires_at: string;
 }
 
-/** `POST /stet/access/certificates` */
+/** The response to `POST /stet/access/certificates`: a signed certificate for a tool. */
 export interface CreatedCertificate {
   readonly name: string;
   readonly certificate: string;
   readonly roles?: readonly Role[] | undefined;
 }
 
-/** `POST /stet/streams/tokens` */
+/**
+ * The response to `POST /stet/streams/tokens`: a signed token for one stream, or for all streams
+ * with a prefix.
+ */
 export interface SharedStream {
   readonly token: string;
-  /** The path of the stream with the token; missing for a prefix. */
+  /**
+   * The URL path of the stream, including the token. Missing if the token is for a prefix of stream
+   * names.
+   */
   readonly path?: string | undefined;
   readonly expires_at: string;
 }
 
-/** `POST /stet/links` */
+/**
+ * The response to `POST /stet/links`: a signed link that completes an awakeable or a promise, or
+ * reads a result.
+ */
 export interface CreatedLink {
   readonly path: string;
   readonly expires_at: string;
 }
 
-/** `POST /stet/access/signing-key/rotate` */
+/** The response to `POST /stet/access/signing-key/rotate`. */
 export interface RotatedSigningKey {
   readonly generation: number;
 }

@@ -58,8 +58,8 @@ export interface AuditHead {
 }
 
 /**
- * Operations whose entries have no single client: a restore, and the summary of refusals beyond the
- * logging budget.
+ * Operations whose audit entries have no single client: a restore, and the entry that sums up
+ * refused requests too numerous to log one by one.
  */
 const WITHOUT_CLIENT: ReadonlySet<string> = new Set(["restore_cluster", "others"]);
 

@@ -86,8 +86,8 @@ export interface BackupStatus {
   /** The archive has had a gap within the last day, and no operator has made a backup since. */
   readonly gap?: { readonly time: string; readonly reason: string } | undefined;
   /**
-   * Another copy of the cluster was the last to write to the folder, so this cluster writes
-   * nothing.
+   * Set if another copy of the cluster was the last to write to the backup folder. This cluster
+   * then writes nothing there.
    */
   readonly isTaken?: true | undefined;
   /**
@@ -134,11 +134,20 @@ export interface InheritedFolder {
 
 /** A cluster's record of the backup folders that it owns or has inherited. */
 export interface BackupFolderRegistry {
-  /** The tokens that `owner.json` may contain, by the location of the cluster's own folder. */
+  /**
+   * For each location of this cluster's backup folder, the ownership tokens that it accepts as its
+   * own in the folder's `owner.json`.
+   */
   readonly tokens: Readonly<Record<string, readonly string[]>>;
-  /** Undefined until a restored cluster has decided whether it replaces the source cluster. */
+  /**
+   * The backup folders of the clusters that this cluster has replaced. Undefined until a restored
+   * cluster has decided whether it replaces the source cluster.
+   */
   readonly inherited?: readonly InheritedFolder[];
-  /** The source cluster's heartbeat when the restore began. */
+  /**
+   * The heartbeat of the backed-up cluster as seen when the restore began. It is used to detect
+   * whether that cluster is still running.
+   */
   readonly heartbeat?: { readonly version: string; readonly seenAtMs: number } | undefined;
   /**
    * A hash of the source cluster's keys, tokens and revocations when the restore began. Earlier

@@ -88,7 +88,7 @@ export interface Operation {
   readonly ended_at: string | null;
 }
 
-/** `GET /stet/operations` */
+/** The response to `GET /stet/operations`: the bulk operations, the latest first. */
 export interface OperationList {
   readonly operations: readonly Operation[];
 }

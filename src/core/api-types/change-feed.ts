@@ -42,7 +42,9 @@ export interface ExportedFile {
 
 export interface ExportProgress {
   readonly files: readonly ExportedFile[];
-  /** Send this as `until` to continue; null when everything is exported. */
+  /**
+   * The cursor to send as `until` in the next export request, or null when everything is exported.
+   */
   readonly until: string | null;
 }
 
@@ -54,7 +56,10 @@ export interface PageEnd {
   readonly is_current: boolean;
 }
 
-/** The reply to `skip-lost`. */
+/**
+ * The response to `skip-lost`: the number of changes skipped because retention removed them before
+ * delivery.
+ */
 export interface SkippedChanges {
   readonly skipped: number;
 }

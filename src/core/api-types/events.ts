@@ -22,7 +22,7 @@ export interface DestinationReply {
   readonly backups_pending?: readonly string[];
 }
 
-/** `GET /stet/events/destinations` */
+/** The response to `GET /stet/events/destinations`. */
 export interface DestinationList {
   readonly destinations: readonly DestinationReply[];
 }
@@ -36,7 +36,7 @@ export interface EventRule {
   readonly include_result: boolean;
 }
 
-/** `GET /stet/events/rules` */
+/** The response to `GET /stet/events/rules`. */
 export interface EventRuleList {
   readonly rules: readonly EventRule[];
 }
@@ -51,18 +51,21 @@ export interface DeadLetter {
   readonly error: string;
 }
 
-/** `GET /stet/events/destinations/{name}/dead-letters` */
+/** The response to `GET /stet/events/destinations/{name}/dead-letters`. */
 export interface DeadLetterList {
   readonly dead_letters: readonly DeadLetter[];
   readonly has_more: boolean;
 }
 
-/** `POST /stet/events/destinations/{name}/dead-letters/resend` */
+/**
+ * The response to `POST /stet/events/destinations/{name}/dead-letters/resend`, for one page of dead
+ * letters.
+ */
 export interface ResendReply {
   readonly resent: number;
   /**
-   * The number of events dropped because their key was destroyed. Nodes of earlier versions omit
-   * it.
+   * The number of events dropped because their encryption key was destroyed. Nodes of earlier
+   * versions omit it.
    */
   readonly dropped?: number;
   readonly refused: readonly { readonly id: string; readonly message: string }[];
@@ -71,7 +74,7 @@ export interface ResendReply {
   readonly has_more: boolean;
 }
 
-/** `POST /stet/events/destinations/{name}/test` */
+/** The response to `POST /stet/events/destinations/{name}/test`, which sends a test event. */
 export interface SentTestEvent {
   readonly event_id: string;
 }

@@ -34,7 +34,10 @@ export interface ExpiryCounts {
   readonly is_walking: boolean;
 }
 
-/** `GET /stet/services/{service}/expiry` */
+/**
+ * The response to `GET /stet/services/{service}/expiry`: how many of a service's objects would
+ * expire, and when.
+ */
 export interface ExpiryForecast extends ExpiryCounts {
   readonly service: string;
   /** The idle time that the counts assume, or null if the objects never expire. */

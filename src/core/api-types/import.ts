@@ -9,18 +9,18 @@ export const IMPORT_ENTRIES_MAX = 32_768;
 /** A cluster can be resumed only when its import is `complete`. `abandoned` is final. */
 export const IMPORT_STAGES = ["copying", "complete", "abandoned"] as const;
 
-/** `PUT /stet/import/{import}` */
+/** The stage of an import, as `PUT /stet/import/{import}` sets it. */
 export interface ImportProgress {
   readonly id: string;
   readonly stage: (typeof IMPORT_STAGES)[number];
   /**
-   * Describes the source server once it has stopped changing. A repeated import must find the same
-   * description.
+   * A summary of the source server's data after it was stopped. A repeated import must compute the
+   * same summary.
    */
   readonly standstill?: string | undefined;
 }
 
-/** `GET /stet/import` */
+/** The response to `GET /stet/import`: the current import, or the reason why none can begin. */
 export interface ImportStatus {
   /** The import that the cluster is paused for. Present until the first service is resumed. */
   readonly import?: ImportProgress | undefined;

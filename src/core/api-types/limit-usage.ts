@@ -4,17 +4,17 @@ export type LimitCause = "concurrency" | "rate" | "budget" | "back-off";
 
 /** A waiting call's position in the queue of a limit, and the reason for its wait. */
 export interface LimitQueuePosition {
-  /** The level that blocks the call, such as `openai/acme`. */
+  /** The limit path that blocks the call, such as `openai/acme`. */
   readonly path: string;
-  /** The pattern of the rule that applies to the blocking level. */
+  /** The pattern of the rule that applies to the limit path that blocks the call. */
   readonly rule: string | null;
   /** The exhausted limit, or null if the call is only waiting for calls ahead of it. */
   readonly cause: LimitCause | null;
   /** The rule's limit: a number of slots, or a rate or budget such as `500/1m`. */
   readonly allows: string | null;
   /**
-   * 1 if the call is next at its level. This is an estimate, since later calls with other keys are
-   * also served.
+   * The call's position in the queue of the blocking limit path, starting at 1. This is an
+   * estimate, since later calls with other keys are also served.
    */
   readonly position: number | null;
   /** The estimated start time. Null if that depends on when or how other calls end. */
@@ -22,19 +22,19 @@ export interface LimitQueuePosition {
   /** The start of the budget's next period, if the call waits for a budget. */
   readonly resets_at?: string | undefined;
   /**
-   * The call's scope, if the call is held there behind earlier calls of that scope that wait for
+   * Set to the call's scope if the call is queued in that scope, behind earlier calls that wait for
    * the limit `path`. The `cause` is then unknown.
    */
   readonly held_in?: string | undefined;
 }
 
 /**
- * The way in which a call holds a limit. `until-end` is a slot that the call keeps while it is
- * suspended or paused.
+ * The way in which a call occupies a concurrency limit. `until-end` is a slot that the call keeps
+ * even while it is suspended or paused.
  */
 export type HoldKind = "slot" | "until-end" | "permit";
 
-/** A call that holds a slot of a level. */
+/** A call that holds a concurrency slot of a limit path. */
 export interface SlotHolder {
   readonly id: string;
   /** `Service/handler`, or `Service/key/handler`. */
@@ -50,7 +50,7 @@ export interface SlotHolder {
   readonly doing: string;
 }
 
-/** The usage of one rate or budget at a level. */
+/** The usage of one rate or budget at a limit path. */
 export interface QuotaUsage {
   readonly kind: "rate" | "budget";
   /** The rate or budget as written in rules, such as `500/1m`. */
@@ -62,45 +62,48 @@ export interface QuotaUsage {
   readonly resets_at: string | null;
 }
 
-/** The usage of one level of a limit, such as `openai` or `openai/acme`. */
+/** The usage of the limits at one limit path (a level), such as `openai` or `openai/acme`. */
 export interface LevelUse {
   readonly path: string;
   readonly rule: string | null;
   readonly concurrency: number | null;
   /** Slots in use. */
   readonly running: number;
-  /** The number of calls waiting at this level or below it. */
+  /** The number of calls waiting at this limit path or at any path below it. */
   readonly waiting: number;
   readonly oldest_at: string | null;
-  /** The limit of this level that blocks a waiting call, if any. */
+  /** The kind of limit that blocks a waiting call at this limit path, if any. */
   readonly cause: LimitCause | null;
-  /** The start of the budget's next period, while calls wait for a budget of this level. */
+  /** The start of the budget's next period, while calls wait for a budget of this limit path. */
   readonly resets_at?: string | null;
-  /** Some of the calls that hold the level's slots. Present only if requested. */
+  /** Some of the calls that hold this limit path's concurrency slots. Present only if requested. */
   readonly holders?: readonly SlotHolder[] | undefined;
   readonly amounts: readonly QuotaUsage[];
-  /** Set from a rejection until a call succeeds. The next call may start at `until`. */
+  /** Set from a call's back-off error until a call succeeds. The next call may start at `until`. */
   readonly back_off: { readonly since: string; readonly until: string } | null;
 }
 
-/** The usage of a rule, over all its levels. */
+/** The usage of a rule, over all limit paths that it applies to. */
 export interface RuleUse {
   readonly pattern: string;
-  /** The pattern as its author wrote it. Present if `pattern` contains hashed parts. */
+  /**
+   * The rule's pattern as its author wrote it. Present only if `pattern` has hashes in place of
+   * some parts.
+   */
   readonly written?: string | undefined;
   readonly level_count: number;
-  /** The slots in use at the level that uses the most. */
+  /** The highest number of concurrency slots in use at any limit path of this rule. */
   readonly running: number;
   readonly waiting: number;
   /**
-   * The waiting calls that a level of this rule blocks. The rest of `waiting` are blocked by
+   * The number of waiting calls that this rule itself blocks. The rest of `waiting` are blocked by
    * another rule.
    */
   readonly held: number;
   readonly oldest_at: string | null;
-  /** For each rate and budget, its usage at the level that has used the most. */
+  /** For each rate and budget, its usage at the limit path that has used the most. */
   readonly amounts: readonly QuotaUsage[];
-  /** The rule's busiest levels. */
+  /** The busiest limit paths that the rule applies to. */
   readonly levels: readonly LevelUse[];
 }
 
@@ -109,13 +112,16 @@ export interface RuleHistory {
   readonly pattern: string;
   readonly waiting: readonly number[];
   /**
-   * The highest usage at any level, keyed by the kind and name of each rate or budget, such as
-   * `rate 500/1m`.
+   * The highest usage at any limit path in each interval, keyed by the kind and name of the rate or
+   * budget, such as `rate 500/1m`.
    */
   readonly used: Readonly<Record<string, readonly number[]>>;
 }
 
-/** `GET /stet/limits/usage?rule=&levels=&holders=` */
+/**
+ * The response to `GET /stet/limits/usage?rule=&levels=&holders=`: the current and recent usage of
+ * the flow-control rules.
+ */
 export interface LimitUsage {
   readonly as_of: string;
   /** Only the rules that are in use. */

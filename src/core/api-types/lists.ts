@@ -15,7 +15,9 @@ export interface IndexProgress {
 /** The number of invocations in each state. States without any are omitted. */
 export type StateCounts = Readonly<Partial<Record<State, number>>>;
 
-/** `GET /stet/summary` */
+/**
+ * The response to `GET /stet/summary`: invocation counts, handler statistics and failure causes.
+ */
 export interface Summary {
   /** All times are ISO 8601 strings, such as `2026-12-22T08:30:00.000Z`. */
   readonly as_of: string;
@@ -114,9 +116,10 @@ export interface ProblemCause {
    */
   readonly state: "failing" | "paused" | "failed" | "queued" | "waiting";
   /**
-   * Set for the `stalls` of the outlook. A stall takes its service and handler from its oldest
-   * call. Its `message` names the holders, its `history` is empty, and its `show` lists only that
-   * call and the first holders.
+   * Set if the calls make no progress at a limit or in a call group (the `stalls` of `GET
+   * /stet/outlook`). Service and handler are then those of the oldest call, `message` names the
+   * calls that hold the limit or group, `history` is empty, and `show` lists only the oldest call
+   * and the first holders.
    */
   readonly stalled?: "limit" | "group";
   /** A stable identifier: the same problem has the same fingerprint over time. */
@@ -182,7 +185,10 @@ export interface IdPage {
   readonly next_page: string | null;
 }
 
-/** `GET /stet/invocations?show=&sort=&after=&limit=` */
+/**
+ * The response to `GET /stet/invocations?show=&sort=&after=&limit=`: one page of matching
+ * invocations.
+ */
 export interface InvocationList {
   readonly as_of: string;
   /** Null once the index is built. Until then, only unfinished invocations are listed. */

@@ -7,12 +7,12 @@ export interface MethodReport {
   readonly handler: string | undefined;
   readonly input: string;
   readonly output: string;
-  /** The field that holds the key. */
+  /** The field of the method's input message that holds the object's key. */
   readonly key: string | undefined;
   readonly isStreaming: boolean;
 }
 
-/** `contracts.show` and `contracts.set` */
+/** The response to `contracts.show` and `contracts.set`: a service's protobuf contract. */
 export interface ContractReport {
   readonly service: string;
   readonly protobufService: string;
@@ -32,11 +32,14 @@ export interface SignedReceipt {
   readonly signature: string;
 }
 
-/** `keys.list` */
+/** The response to `keys.list`: the state of encryption at rest, and of its keys. */
 export interface KeyReport {
   readonly state: "off" | "waiting" | "active";
   readonly sinceMs?: number;
-  /** The master key that nodes and backups need. A new one shows here when all of them have it. */
+  /**
+   * The master key that nodes and backups need. After a rotation, the new key appears here once all
+   * of them have it.
+   */
   readonly masterKey?: string;
   readonly rotations?: Readonly<Record<string, number>>;
   readonly destroyed?: readonly SignedReceipt[];
@@ -54,14 +57,17 @@ export interface KeyReport {
   readonly notReached?: readonly string[];
 }
 
-/** `keys.destroy` */
+/**
+ * The response to `keys.destroy`: the signed receipt for the destruction of a scope's encryption
+ * key.
+ */
 export interface DestructionReport extends SignedReceipt {
   readonly publicKey: string;
   /** These nodes may still have the key in memory. */
   readonly pendingNodes: readonly number[];
 }
 
-/** `keys.encrypt` */
+/** The response to `keys.encrypt`, which encrypts the existing state of a page of objects. */
 export interface EncryptReply {
   readonly partitionCount: number;
   /** The number of objects whose state this request encrypted. */
@@ -86,12 +92,12 @@ export interface VerifiedPartition {
   readonly nodes?: readonly number[];
 }
 
-/** `partitions.verify` */
+/** The response to `partitions.verify`, which compares the replicas of partitions. */
 export interface VerifyPartitionsReply {
   readonly partitions: readonly VerifiedPartition[];
 }
 
-/** `snapshots.create` and `snapshots.list` */
+/** The response to `snapshots.create` and `snapshots.list`. */
 export interface SnapshotList {
   readonly snapshots: readonly SnapshotRow[];
 }
@@ -128,7 +134,7 @@ export interface RestoreReply {
   /** Invocations that wait for a result which will never come. */
   readonly lostWaits: {
     readonly count: number;
-    /** The ids of some of these invocations. */
+    /** The ids of some of the invocations that wait for a lost result. */
     readonly invocations: readonly string[];
     /** The completed fraction of the search. Below 1, more invocations may be found. */
     readonly part: number;

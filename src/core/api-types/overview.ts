@@ -20,7 +20,9 @@ export interface Outlook {
   readonly next_schedules: readonly NextSchedule[];
   /** Schedules whose last call failed, at most 20; those that failed most often first. */
   readonly failing_schedules: readonly FailingSchedule[];
-  /** Limits and groups at which calls make no progress, at most 50. Earlier versions omit it. */
+  /**
+   * Limits and call groups at which calls make no progress, at most 50. Earlier versions omit it.
+   */
   readonly stalls?: readonly ProblemCause[];
   /** The changes of the last 7 days, the newest first; at most 50. */
   readonly changes: readonly RecentChange[];
@@ -93,7 +95,7 @@ export interface RecentChange {
   readonly by: string | null;
 }
 
-/** `GET /stet/traffic` */
+/** The response to `GET /stet/traffic`: the calls between services, and from other sources. */
 export interface Traffic {
   readonly as_of: string;
   readonly indexing: IndexProgress | null;

@@ -2,7 +2,10 @@
 import type { ExpiryForecast } from "./expiry.ts";
 import type { ReleaseReply, ReleaseSummary } from "./releases.ts";
 
-/** A handler. Its other members are the settings that it overrides. */
+/**
+ * A handler, as the admin API returns it. Members not listed here are the service settings that the
+ * handler overrides.
+ */
 export interface HandlerReply {
   readonly name: string;
   /** Missing for the handlers of a plain service. */
@@ -33,11 +36,14 @@ export interface MetadataEffect {
 export interface ServiceReport {
   readonly in_force?: readonly MetadataEffect[] | undefined;
   /**
-   * Warnings about metadata that has no effect or is unclear, and about limits that only the rules
-   * or only the services name.
+   * Warnings about metadata that has no effect or is unclear, and about flow-control limits that
+   * appear in a rule but in no service, or the reverse.
    */
   readonly warnings?: readonly string[] | undefined;
-  /** Present only in the response to a change or to its dry run. */
+  /**
+   * The unfinished calls that a metadata change does not affect. Present only in the response to
+   * such a change or to its dry run.
+   */
   readonly missed_calls?: MissedCalls | undefined;
 }
 
@@ -48,7 +54,7 @@ export interface ServiceReport {
 interface MissedCalls {
   /** The metadata keys that changed, such as `stet.cost`. */
   readonly metadata: readonly string[];
-  /** Null if Stet could not count them in time. */
+  /** The number of unaffected calls, or null if Stet could not count them in time. */
   readonly count: number | null;
 }
 
@@ -104,8 +110,8 @@ export interface RegisteredDeployment<Service = ServiceReply, Release = ReleaseR
   readonly sdk_version?: string | undefined;
   readonly services: readonly Service[];
   /**
-   * The first page of an expiry forecast for each service whose objects would expire sooner after
-   * the change.
+   * For each service whose objects would expire sooner after this registration, the first page of a
+   * forecast of which objects expire.
    */
   readonly expiry?: readonly ExpiryForecast[] | undefined;
   /** Present only if the deployment was registered with a share of calls, as a gradual release. */
@@ -116,7 +122,7 @@ export interface RegisteredDeployment<Service = ServiceReply, Release = ReleaseR
 export interface DeploymentReply<Service = ServiceName>
   extends RegisteredDeployment<Service, ReleaseSummary> {
   readonly type: "http" | "lambda";
-  /** A Lambda function has `arn` instead. */
+  /** The address of an HTTP deployment. A Lambda deployment has `arn` instead. */
   readonly uri?: string;
   readonly arn?: string;
   readonly assume_role_arn?: string | undefined;

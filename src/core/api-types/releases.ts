@@ -7,7 +7,10 @@ import type { ExpiryForecast } from "./expiry.ts";
  */
 export type ReleaseState = "running" | "promoted" | "rolled-back" | "superseded";
 
-/** The outcomes of the calls on one side of a release, new or old. */
+/**
+ * The outcomes of the calls that went to the new deployment of a gradual release, or of those that
+ * went to the old ones.
+ */
 export interface SideFigures {
   readonly calls: number;
   /** Calls with a failed attempt. */
@@ -21,8 +24,8 @@ export interface SideFigures {
 }
 
 /**
- * The statistics of both sides of a release, for the calls that began while its share was
- * `percent`.
+ * Call statistics of the new and the old deployments in a gradual release. They cover the calls
+ * that began while the new deployment's traffic share was `percent`.
  */
 export interface ReleaseFigures {
   /** Such as `Cart/add`; null for all handlers together. */
@@ -34,7 +37,10 @@ export interface ReleaseFigures {
   readonly old: SideFigures;
 }
 
-/** One change of a release. The first one is its start. */
+/**
+ * One entry in the history of a gradual release: a change of its state or traffic share. The first
+ * entry is the start of the release.
+ */
 export interface ReleaseChangeReply {
   readonly at: string;
   /** The state and share after the change. */
@@ -42,7 +48,7 @@ export interface ReleaseChangeReply {
   readonly percent: number;
   readonly by: "operator" | "stet";
   readonly reason?: string | undefined;
-  /** The figures that Stet based its decision on. */
+  /** The call statistics on which Stet based this change. */
   readonly figures?: ReleaseFigures | undefined;
 }
 
@@ -60,13 +66,19 @@ export interface ReleaseReply extends ReleaseSummary {
   readonly services: readonly string[];
   /** The deployments that served these services when the release began. */
   readonly old_deployment_ids: readonly string[];
-  /** The shares that Stet goes through before it promotes; empty if an operator decides. */
+  /**
+   * The traffic shares, in percent, that Stet steps through before it promotes the new deployment.
+   * Empty if an operator decides.
+   */
   readonly steps: readonly number[];
   readonly step_time: string;
   readonly min_calls: number;
   readonly auto_rollback: boolean;
   readonly max_slowdown: number;
-  /** Sentences about what differs between the sides, and when it takes effect. */
+  /**
+   * Sentences that say how the new deployment differs from the old ones, and when each difference
+   * takes effect.
+   */
   readonly notes: readonly string[];
   readonly history: readonly ReleaseChangeReply[];
   /**
@@ -96,7 +108,7 @@ export interface MoveBackRequest {
   readonly dry_run?: boolean | undefined;
   /** Also moves and resumes the invocations that an operator has paused. */
   readonly resume_paused?: boolean | undefined;
-  /** The `next` of the previous page. */
+  /** The pagination cursor: `next` from the previous page. */
   readonly after?: string | undefined;
   /** The page size, from 1 to 100. The default is 50. */
   readonly limit?: number | undefined;

@@ -39,7 +39,10 @@ export interface CodeNeed {
 
 export interface DeploymentState {
   readonly id: string;
-  /** Active: takes new calls. Draining: takes none, but is needed. Drained: can be removed. */
+  /**
+   * `Active` takes new calls. `Draining` takes none, but existing work still needs it. `Drained`
+   * can be removed.
+   */
   readonly state: "Active" | "Draining" | "Drained";
   /** The number of running, queued and delayed calls that use this deployment. */
   readonly invocations: number;
@@ -72,7 +75,10 @@ export interface ReplayProblem {
   readonly recorded?: ReplayedStep | undefined;
   /** The step that the new code attempted instead of `recorded`. */
   readonly attempted?: ReplayedStep | undefined;
-  /** The kind of work affected, if it has no steps to replay. */
+  /**
+   * The kind of work affected, such as delayed calls or a schedule. Set only if that work has no
+   * recorded steps to replay.
+   */
   readonly kind?: NeedKind | undefined;
   /** The id of an affected call or subscription, or the name of an affected schedule. */
   readonly example: string;

@@ -3,9 +3,12 @@
  * admin API returns them.
  */
 
-/** The author and time of an entry. */
+/** Who saved a view or a known cause, and when. */
 export interface Authorship {
-  /** The name of a token or person. Null if the cluster has neither. */
+  /**
+   * The name of the API token or person that saved the entry. Null if the cluster has neither
+   * tokens nor user logins.
+   */
   readonly by: string | null;
   readonly at: string;
 }
@@ -18,7 +21,9 @@ export interface SavedView extends Authorship {
   readonly description: string;
 }
 
-/** `GET /stet/known-causes`: a cause that an operator has marked as known. */
+/**
+ * `GET /stet/known-causes`: a cause of invocation failures that an operator has marked as known.
+ */
 export interface KnownCause extends Authorship {
   readonly fingerprint: string;
   readonly note: string;

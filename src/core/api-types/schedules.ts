@@ -56,7 +56,9 @@ export interface ScheduleList {
 
 /** `POST /stet/schedules/{name}/trigger` */
 export interface TriggerScheduleReply {
-  /** Null if the call has to wait for the previous one. */
+  /**
+   * The triggered invocation. Null if the call has to wait for the schedule's previous call to end.
+   */
   readonly invocation_id: string | null;
 }
 
@@ -67,7 +69,9 @@ export interface BulkScheduleChange {
   readonly left_paused: readonly string[];
 }
 
-/** The effect on one schedule or rule of applying a set of them. */
+/**
+ * Says how one schedule or rule changed when a client applied a declared set of schedules or rules.
+ */
 export interface SetChange {
   readonly name: string;
   readonly change: "created" | "changed" | "unchanged" | "deleted";
@@ -75,7 +79,10 @@ export interface SetChange {
   readonly fields?: readonly string[];
 }
 
-/** The last line of the reply to applying a set. */
+/**
+ * The last line of the response when a client applies a declared set of schedules or rules: the
+ * changes made, or an error.
+ */
 export type AppliedSet =
   | { readonly changes: readonly SetChange[] }
   | { readonly error: { readonly code: string; readonly message: string } };

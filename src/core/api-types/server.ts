@@ -26,24 +26,37 @@ export interface PausedQueues {
   readonly paused: readonly string[];
 }
 
-/** The services of a cluster that was restored paused. Both lists are sorted by name. */
+/**
+ * The services of a cluster that was paused after a restore: `released` ones run again, and `held`
+ * ones still wait. Both lists are sorted by name.
+ */
 export interface PauseView {
   readonly released: readonly string[];
   readonly held: readonly string[];
 }
 
-/** `cluster.release`, `cluster.releaseServices` and `cluster.held` */
+/**
+ * The reply to the requests that resume a paused cluster (`cluster.release`), resume some of its
+ * services (`cluster.releaseServices`), or list the services that are still paused
+ * (`cluster.held`).
+ */
 export interface ClusterResumeReply {
-  /** False if there was nothing to resume. `cluster.held` omits it. */
+  /**
+   * False if the cluster was not paused, so there was nothing to resume. The reply to the query
+   * `cluster.held` omits this field.
+   */
   readonly wasPaused?: boolean;
   /** Missing unless the cluster is still paused. */
   readonly pause?: PauseView | undefined;
 }
 
-/** `cluster.upgradePlan` */
+/**
+ * The reply to `cluster.upgradePlan`: a preview of what finishing the cluster's upgrade will
+ * change.
+ */
 export interface UpgradePlan {
   readonly format: number;
-  /** The format after `cluster.finishUpgrade`. */
+  /** The data format version that the cluster will have after `cluster.finishUpgrade`. */
   readonly newestFormat: number;
   readonly services: readonly UpgradedService[];
 }
@@ -66,7 +79,10 @@ export interface ClusterOverview extends ClusterBackupInfo {
   readonly outages: readonly string[];
   readonly weaknesses: readonly string[];
   readonly problems: readonly { readonly message: string; readonly action?: string | undefined }[];
-  /** Conditions that may be intended; missing if there are none. */
+  /**
+   * Node conditions that leave the cluster healthy and may be intended by the operator. Missing if
+   * there are none.
+   */
   readonly notices?: ClusterOverview["problems"];
   /** Missing unless the cluster is paused. */
   readonly pause?: PauseView;
@@ -75,7 +91,9 @@ export interface ClusterOverview extends ClusterBackupInfo {
 export interface ClusterNode {
   readonly nodeId: number;
   readonly nodeName: string;
-  /** If its machine runs several nodes, this names the first of them. */
+  /**
+   * The name of the first node on the same machine. Set only if that machine runs several nodes.
+   */
   readonly machine?: string | undefined;
   readonly isAlive: boolean;
   readonly workerState: string;
@@ -90,7 +108,7 @@ export interface Partition {
   readonly replicas: readonly { readonly nodeId: number }[];
   readonly members: readonly {
     readonly nodeId: number;
-    /** Missing if its node did not answer. */
+    /** The member's Raft role. Missing if its node did not respond. */
     readonly role?: string | undefined;
     readonly applied?: number | undefined;
     readonly isStopped?: boolean | undefined;

@@ -8,7 +8,10 @@ export interface ListedStream {
   readonly content_type: string;
   /** `writing`: a step has an open writer. */
   readonly state: "open" | "writing" | "closed";
-  /** `messages` and `bytes` count everything stored, including discarded drafts and resets. */
+  /**
+   * The number of stored messages. Like `bytes`, it includes discarded uncommitted messages, and
+   * the reset messages that discarded them.
+   */
   readonly messages: number;
   readonly bytes: number;
   /**
@@ -17,7 +20,10 @@ export interface ListedStream {
    */
   readonly waiting: number;
   readonly created_at: string;
-  /** The time of the last append or change. For a stream with a TTL, recorded reads count too. */
+  /**
+   * The time of the last append or change. For a stream with a TTL, a read that extended the TTL
+   * counts too.
+   */
   readonly used_at: string;
   /** The time at which the stream expires, unless it is used before then. */
   readonly expires_at: string;
@@ -38,7 +44,10 @@ export interface StreamDetails extends ListedStream {
   readonly max_bytes: number | null;
   readonly writer: {
     readonly invocation: string | null;
-    /** The number of messages in the draft, or null until a run of the step has begun one. */
+    /**
+     * The number of messages that the writing step has appended but not committed. Null until the
+     * step has begun writing.
+     */
     readonly draft_messages: number | null;
   } | null;
   /** The invocation whose end closes the stream. */
@@ -52,14 +61,17 @@ export interface ShownMessage {
   readonly text?: string;
   /** Replaces `text` if the message is not valid UTF-8. */
   readonly base64?: string;
-  /** Set only for a reset: the number of preceding messages that it discards. */
+  /** Set only for a reset message, which tells readers to discard this many preceding messages. */
   readonly drop?: number;
 }
 
 /** `GET /stet/streams/by-name/{stream}/messages?offset=&last=&view=&wait=` */
 export interface StreamMessagePage {
   readonly is_json: boolean;
-  /** False if something was ever appended before this page. */
+  /**
+   * True if this page starts at the very beginning of the stream: nothing was ever appended before
+   * it.
+   */
   readonly is_first: boolean;
   readonly messages: readonly ShownMessage[];
   readonly next_offset: string;

@@ -7,21 +7,23 @@ export interface SubscriptionBody {
   readonly sink: string;
   readonly options: Readonly<Record<string, string>>;
   /**
-   * After a change, this lists parameters that have no effect. In a status, it explains why the
-   * source is polled less often.
+   * Remarks for the user. The response to a change lists parameters that have no effect. A status
+   * response explains why the source is polled less often.
    */
   readonly info?: readonly { readonly message: string }[];
 }
 
 /**
- * `starting`: no node is reading yet. `stuck`: at least one stream cannot make progress. `held`:
- * the cluster was restored paused, and the subscription's target service has not been resumed yet.
+ * The state of a subscription.
+ * - `starting`: no node is reading yet.
+ * - `stuck`: at least one source stream, such as a Kafka partition, cannot make progress.
+ * - `held`: the cluster is paused after a restore, and the target service has not been resumed.
  */
 export type SubscriptionState = "starting" | "running" | "stuck" | "paused" | "held";
 
 export interface StreamBody {
   readonly stream: string;
-  /** The node that reads this stream. */
+  /** The node that reads this source stream, such as a Kafka partition. */
   readonly node: number | null;
   /** The offset of the next record. */
   readonly offset: number | null;
@@ -29,7 +31,10 @@ export interface StreamBody {
 }
 
 export interface SubscriptionProblemBody {
-  /** Empty if the problem concerns the whole source. */
+  /**
+   * The affected source stream, such as a Kafka partition. Empty if the problem concerns the whole
+   * source.
+   */
   readonly stream: string;
   readonly node: number;
   readonly message: string;
@@ -43,8 +48,8 @@ export interface SubscriptionStatus extends SubscriptionBody {
   /** The number of unprocessed records in all streams, or null while that is unknown. */
   readonly lag: number | null;
   /**
-   * The number of records that cannot become calls and stay in the source, such as rows of an
-   * outbox.
+   * The number of source records that cannot be turned into calls and remain in the source, such as
+   * rows of a PostgreSQL outbox table.
    */
   readonly refused: number;
   readonly streams: readonly StreamBody[];

@@ -31,7 +31,7 @@ import type { UsualRun } from "./lists.ts";
 
 /** A part of a sentence. Concatenating the `text` of all parts gives the sentence. */
 export interface SentencePart {
-  /** The text as of `as_of`. User-supplied text is included unescaped, on one line. */
+  /** The text, current at the response's `as_of`. User text is unescaped, on one line. */
   readonly text: string;
   /**
    * The role of the part:
@@ -71,9 +71,9 @@ export interface InvocationView extends TargetView {
   readonly waiting_for: readonly WaitingFor[];
   /** Whether the invocation needs one entry of `waiting_for` to continue, or all of them. */
   readonly needs: "one" | "all";
-  /** The number of calls waiting for the key that it holds. Earlier versions omit this. */
+  /** The number of calls waiting for this invocation's key lock. Earlier versions omit it. */
   readonly behind?: number;
-  /** The invocation's key, permits and rule-limited slots. Earlier versions omit this. */
+  /** The key lock, permits and concurrency slots held. Earlier versions omit this field. */
   readonly holds?: readonly HoldView[];
   readonly created_at: string;
   /** The requested start time, if there is one. */
@@ -102,7 +102,7 @@ export interface InvocationView extends TargetView {
   /** The origin of a call that no handler made: `ingress`, `expiry`, or a subscription's id. */
   readonly came_by: string | null;
   readonly restarted_from: string | null;
-  /** The invocation in the same group whose result this one took. Earlier versions omit it. */
+  /** The call whose result a debounce, batch or singleton reused. Earlier versions omit it. */
   readonly answered_by?: string | null;
   /** Omitted if the invocation belongs to no trace. */
   readonly trace?: TraceView;
@@ -115,9 +115,9 @@ export interface InvocationView extends TargetView {
 
 export interface HoldView {
   readonly kind: HoldKind | "key";
-  /** The key, or the path of the limit. */
+  /** The locked object key, or the path of the limit under which the slot is held. */
   readonly name: string;
-  /** Set for a lease: the slot is freed at this time, unless the call has started. */
+  /** Set for a leased slot, which is freed at this time unless the call has started. */
   readonly lease_until: string | null;
 }
 
@@ -157,52 +157,54 @@ export type WaitingFor = {
   readonly step_index: number | null;
 } & (
   | { readonly kind: "timer"; readonly name: string | null; readonly until: string }
-  /** `POST /stet/invocations/{id}/complete` can complete an awakeable or a promise. */
+  /** Waits for an awakeable, which `POST /stet/invocations/{id}/complete` can complete. */
   | { readonly kind: "awakeable"; readonly awakeable: string }
   | { readonly kind: "promise"; readonly promise: string }
   | { readonly kind: "signal"; readonly signal: string }
-  /** The result of another invocation. */
+  /** Waits for the result of another invocation. */
   | { readonly kind: "call"; readonly called: InvocationLink }
-  /** A message in a stream, which is named as `name` or `@scope/name`. */
+  /** Waits for a message in a stream, which is named as `name` or `@scope/name`. */
   | { readonly kind: "stream"; readonly stream: string }
-  /** The handler's own code, inside a `run` step. */
+  /** Waits for the handler's own code, inside a `run` step. */
   | { readonly kind: "run"; readonly name: string | null }
-  /** The lock on the invocation's key. `position` is 1 if the invocation is next. */
+  /** Waits for the lock on its object key. `position` is 1 if the invocation is next. */
   | { readonly kind: "lock"; readonly holder: InvocationLink | null; readonly position: number }
   /**
-   * Capacity under the limit `path`, such as `scope/tenant`. `limit` is its number of slots, if
-   * slots are what is exhausted. The position members are missing if the coordinator partition has
-   * not reported them.
+   * Waits for capacity under the limit `path`, such as `scope/tenant`. If all concurrency slots are
+   * taken, `limit` is their number. The queue position is missing if the partition that coordinates
+   * the limit has not reported it.
    */
   | ({
       readonly kind: "limit";
       readonly path: string;
       readonly limit: number | null;
-      /** Some of the calls that hold these slots. Lists omit them. */
+      /**
+       * Some of the calls that hold the limit's concurrency slots. Omitted in lists of invocations.
+       */
       readonly holders?: readonly SlotHolder[];
     } & Partial<LimitQueuePosition>)
   /**
-   * The invocation's group: it waits for another call's result, or to run itself. `mode` is the way
-   * in which the group combines calls.
+   * Waits in a call group (debounce, batch or singleton), either for another call's result or for
+   * its own turn to run. `mode` says how the group combines calls.
    */
   | {
       readonly kind: "group";
       readonly mode: "debounce" | "batch" | "join" | "refuse" | "replace" | "next";
-      /** The call that runs, or will run, for this one or before it. It may be this call. */
+      /** The call, possibly this one, that runs on behalf of this call or ahead of it. */
       readonly runner?: string | null;
       /** The time at which a debounce or batch runs, unless more calls arrive. */
       readonly until?: string | null;
     }
-  /** The resume of its service, in a cluster that is paused after a restore or an import. */
+  /** Waits until its service is resumed, in a cluster paused after a restore or import. */
   | { readonly kind: "release" }
-  /** The invocation's queue, which an operator has paused. */
+  /** Waits because an operator has paused the invocation's queue. */
   | { readonly kind: "queue"; readonly queue: string }
-  /** A free execution slot on the node, which is running many other invocations. */
+  /** Waits for a free execution slot on the node, which is running many other invocations. */
   | { readonly kind: "slot" }
   | { readonly kind: "retry"; readonly until: string }
-  /** The start time of a delayed call. */
+  /** Waits for the start time of a delayed call. */
   | { readonly kind: "start"; readonly until: string }
-  /** An operator resuming the paused invocation. */
+  /** Waits for an operator to resume the paused invocation. */
   | { readonly kind: "resume" }
 );
 
@@ -272,7 +274,7 @@ export type TimeCategory =
 /** `GET /stet/invocations/{id}/timing` */
 export interface TimingView {
   readonly as_of: string;
-  /** A sentence about timing, to show after the invocation's own sentence. May be empty. */
+  /** A summary of the timing, shown after the invocation's status sentence. May be empty. */
   readonly sentence: readonly SentencePart[];
   /**
    * The critical path: the steps that determined the invocation's duration. A long call is followed
@@ -284,8 +286,8 @@ export interface TimingView {
 }
 
 /**
- * A group of steps of the same kind and name. Words with digits are replaced by `…`, so names that
- * differ only in those are grouped.
+ * Steps of the same kind and name, summed up. Words that contain digits are ignored, so `page 1`
+ * and `page 2` both count as `page …`.
  */
 interface NamedSteps {
   readonly kind: TimeCategory;
@@ -316,7 +318,7 @@ export interface HandlerSteps {
 
 export interface UsualStep extends NamedSteps {
   readonly total_ms: number;
-  /** The median duration of one step. An invocation with several counts with their mean. */
+  /** The median duration. An invocation that repeats the step contributes its mean. */
   readonly median_ms: number;
   readonly p95_ms: number;
   /** The step's share of the time on the critical paths, from 0 to 1. */
@@ -393,7 +395,7 @@ export interface ObjectView {
   readonly service: string;
   readonly key: string;
   readonly scope: string | null;
-  /** A state change that passes this version is applied only if the state still has it. */
+  /** The state's version, for compare-and-swap: a write with an older version fails. */
   readonly version: string;
   readonly state: readonly StateValue[];
   readonly state_bytes: number;
@@ -401,8 +403,8 @@ export interface ObjectView {
   readonly has_more_state: boolean;
   readonly holder: InvocationLink | null;
   /**
-   * The holder cannot continue by itself, because its deployment or handler was removed. Earlier
-   * versions omit it.
+   * True if the invocation that holds the object's lock cannot continue, because its deployment or
+   * handler was removed. Earlier versions omit this field.
    */
   readonly has_lost_holder?: boolean;
   /** The total number of waiters for the lock. */
@@ -524,7 +526,10 @@ export interface RerunBody extends Pick<CompleteBody, "value" | "failure"> {
   /** The content type of the new input. Defaults to the type that the handler accepts. */
   readonly content_type?: string;
   readonly deployment?: string;
-  /** Reruns even if the state has changed since the kept steps used it. */
+  /**
+   * Reruns even if the object's state has changed since the steps kept from the old journal used
+   * it.
+   */
   readonly force?: boolean;
 }
 

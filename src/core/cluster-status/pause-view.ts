@@ -15,8 +15,8 @@ export function listNames(names: readonly string[], max = NAMED_MAX): string {
 }
 
 /**
- * Returns three lines: the resumed services, the held services, and the command that ends the
- * pause.
+ * Returns three lines about a paused cluster: the services that were resumed, those that are still
+ * paused, and the command that ends the pause.
  */
 export function describePause({ released, held }: PauseView): readonly string[] {
   return [

@@ -11,17 +11,23 @@ export interface ClusterView extends StatusReply, ClusterBackupInfo {
   /** The messages of the problems that prevent some calls from being served. */
   readonly outages: readonly string[];
   readonly weaknesses: readonly string[];
-  /** All outages and weaknesses, with the recommended action if one is known. */
+  /**
+   * All problems, whether or not they prevent calls from being served, each with the recommended
+   * action if one is known.
+   */
   readonly problems: readonly ClusterProblem[];
-  /** Conditions that may be intended. Missing if there are none. */
+  /**
+   * Node conditions that leave the cluster healthy and may be intended by the operator. Missing if
+   * there are none.
+   */
   readonly notices?: readonly ClusterProblem[];
   /** Missing unless the cluster is paused. */
   readonly pause?: PauseView;
 }
 
 /**
- * Queries which services are held, if the cluster is paused. If the query fails, the pause appears
- * only among the problems.
+ * If the cluster is paused, queries which services are resumed and which still wait. If that query
+ * fails, returns no details, and the pause shows only in the list of problems.
  */
 export async function findPause(
   { nodes }: StatusReply,

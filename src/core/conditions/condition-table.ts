@@ -502,5 +502,8 @@ export const CONDITION_KINDS = {
 /** Identifies a kind of condition. */
 export type ConditionCode = keyof typeof CONDITION_KINDS;
 
-/** Code in `src` reports through this type, which accepts every code of the table. */
+/**
+ * The interface through which code in `src` reports operational problems. It accepts every code in
+ * `CONDITION_KINDS`.
+ */
 export type Conditions = ConditionsWith<ConditionCode>;

@@ -1,4 +1,7 @@
-/** The rows of `condition-table.ts` that are about how users have set up their services. */
+/**
+ * The conditions that warn about how users have set up their services. `condition-table.ts`
+ * includes them.
+ */
 const HOUR_MS = 3_600_000;
 
 export const SERVICE_NOTICES = {

@@ -1,6 +1,6 @@
 import { defineErrors } from "./error-definition.ts";
 
-/** Errors of object scopes and object lists. */
+/** Errors about the tenant scope of a virtual object, and about listing objects. */
 export const OBJECT_ERRORS = defineErrors({
   SCOPE_REQUIRED: {
     status: 400,

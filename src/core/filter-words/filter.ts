@@ -43,11 +43,14 @@ export const WAITS = [
   "call",
   "promise",
   "awakeable",
-  /** An awakeable, or a signal with a name. */
+  /** The invocation waits for an awakeable or a named signal. */
   "signal",
-  /** A timer, a call or a promise. */
+  /** The invocation waits for a timer, a call or a promise. */
   "step",
-  /** A call whose result will never arrive, because a restore lost it. */
+  /**
+   * The invocation waits for a call whose result will never arrive, because a restore lost the
+   * call.
+   */
   "lost",
 ] as const;
 export type FilterWaitKind = (typeof WAITS)[number];

@@ -10,14 +10,14 @@ export type IndexQuery =
   | UsualRunQuery;
 
 /**
- * Options of a query that clients poll. Expensive figures in a repeated response may be a few
- * seconds old.
+ * Options of a query that clients poll. When a response is refreshed, its expensive statistics may
+ * be a few seconds old.
  */
 interface PolledQuery {
   readonly isRenewal?: boolean;
   /**
-   * The maximum time to wait for the index. Until it is built, the response covers only unfinished
-   * invocations.
+   * The maximum time to wait for the SQL index of invocations. Until that index is built, the
+   * response covers only unfinished invocations.
    */
   readonly patienceMs?: number | undefined;
 }
@@ -26,8 +26,8 @@ interface PolledQuery {
 export interface SummaryQuery extends PolledQuery {
   readonly kind: "summary";
   /**
-   * The ids of removed deployments. A waiting invocation that started on one of them may have lost
-   * its code.
+   * The ids of removed deployments. A waiting invocation that started on one of them may have no
+   * deployment to continue on.
    */
   readonly removed?: readonly string[];
 }
@@ -42,25 +42,31 @@ export interface UsualRunQuery {
   readonly kind: "usual";
   readonly service: string;
   readonly handler: string;
-  /** The id of the invocation being compared, which is not returned as the latest. */
+  /**
+   * The invocation that is compared with the statistics. The response never names it as the latest
+   * successful invocation.
+   */
   readonly except: string;
 }
 
 interface OperationQuery {
   readonly terms: readonly FilterTerm[];
-  /** Omits calls that took their result from another invocation that also matches. */
+  /**
+   * Omits a call that only shared the result of another invocation, if that invocation also matches
+   * the filter.
+   */
   readonly onlyRuns?: boolean;
 }
 
 /**
- * Requests the counts of matching invocations, grouped by the properties that decide whether an
- * operation can change them.
+ * Requests the counts of matching invocations, grouped by the properties that decide whether a bulk
+ * operation, such as cancel, can change them.
  */
 export interface InvocationGroupsQuery extends OperationQuery {
   readonly kind: "groups";
 }
 
-/** Requests the ids of the invocations that an operation will change, the oldest first. */
+/** Requests the ids of the invocations that a bulk operation will change, the oldest first. */
 export interface InvocationIdsQuery extends OperationQuery {
   readonly kind: "ids";
   /** The `next_page` of the previous page. */

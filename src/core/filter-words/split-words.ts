@@ -13,8 +13,8 @@ export interface FilterWord {
   readonly name: string | undefined;
   readonly values: readonly TextPattern[];
   /**
-   * True if the value begins with a quote. A bare word is then search text, never the name of a
-   * state.
+   * True if the value begins with a quote. A quoted word without a field name is search text, even
+   * if it spells a state such as `failing`.
    */
   readonly isQuoted: boolean;
 }

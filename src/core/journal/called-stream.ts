@@ -1,6 +1,9 @@
 import type { STREAMS_SERVICE } from "#core/model/index";
 
-/** Repeats the constant, since the console imports this file and should not load the model. */
+/**
+ * A copy of `STREAMS_SERVICE`. The console imports this file, and should not have to load
+ * `core/model`.
+ */
 const SERVICE: typeof STREAMS_SERVICE = "stet.streams";
 
 interface Target {

@@ -46,9 +46,11 @@ interface Traits {
   readonly kind: StepKind;
   /** The capability that the handler must have to issue the command. */
   readonly needs?: "state" | "writable-state" | "promises";
-  /** The source of the command's result, if the result may take long. */
+  /** What the command waits for. Set only if its result may take long. */
   readonly awaits?: "timer" | "call" | "promise";
-  /** The short JSON form includes the command's name too. */
+  /**
+   * True if the abbreviated JSON that SQL shows for the command also includes the command's name.
+   */
   readonly isNameShort?: true;
 }
 
@@ -58,7 +60,10 @@ interface Description<Command> extends Traits {
   readonly json: (command: Command, print: EntryPrinter) => object;
 }
 
-/** Readers for recorded commands, including those that the server does not decode on arrival. */
+/**
+ * Decoders for all commands in a journal, including those that the server stores without decoding
+ * when a handler sends them.
+ */
 const RECORDED = {
   ...COMMAND_READERS,
   input: decodeInput,
@@ -72,14 +77,14 @@ type Recorded = { readonly [Name in CommandName]: ReturnType<(typeof RECORDED)[N
 const READERS: { readonly [Name in CommandName]: (body: Uint8Array) => Recorded[Name] } = RECORDED;
 type Descriptions = { readonly [Name in CommandName]: Description<Recorded[Name]> };
 
-/** The description shared by commands that have a key. */
+/** The step details and JSON form shared by commands that have a key. */
 const KEYED = {
   details: ({ key: name }: { readonly key: string }): StepDetails => ({ name }),
   json: ({ key, completionId }: { readonly key: string; readonly completionId: number }) => {
     return { key, completion_id: completionId };
   },
 };
-/** The description shared by commands that carry only a completion id. */
+/** The step details and JSON form shared by commands that carry only a completion id. */
 const PLAIN = {
   details: () => ({}),
   json: ({ completionId }: { readonly completionId: number }) => ({ completion_id: completionId }),
@@ -267,7 +272,10 @@ function jsonOf<Name extends CommandName>(
   return COMMANDS[name].json(READERS[name](body), print);
 }
 
-/** Describes a result that a step sends to a promise, signal or awakeable as the step's input. */
+/**
+ * Builds the details of a step that completes a promise, signal or awakeable. The value that the
+ * step sends is shown as its input.
+ */
 function givenBy(result: NotificationResult): StepDetails {
   const { result: input, failure } = outcomeOf(result);
   return { ...(input && { input }), ...(failure && { failure }) };

@@ -21,9 +21,12 @@ import type { StepKind } from "./step-kinds.ts";
 
 /** The decoded contents of a journal entry. Payloads are views of the entry's body. */
 export interface EntryDetails {
-  /** A completion is not a step: it belongs to the step of its command. */
+  /**
+   * The kind of step, or `completion` for an entry that only delivers the result of an earlier
+   * command.
+   */
   readonly kind: StepKind | "completion";
-  /** A command and its completion share one of these ids. */
+  /** The ids that link a command to the entries that deliver its results. */
   readonly completionIds: readonly number[];
   readonly name: string;
   readonly input: Uint8Array | undefined;

@@ -1,13 +1,23 @@
 import type { NotificationResult, SignalId } from "#core/model/index";
 import type { AttachTarget, CallRequest } from "#core/service-protocol/index";
 
-/** Prints the values in the JSON of a command, for either the complete or the short form. */
+/**
+ * Converts the values of a journal command to the JSON that SQL shows, in either the complete or
+ * the abbreviated form.
+ */
 export interface EntryPrinter {
-  /** Returns `make()` in the complete form, and undefined in the short form. */
+  /**
+   * Includes a value only in the complete JSON form: returns `make()` there, and undefined in the
+   * abbreviated form.
+   */
   whole<T>(make: () => T): T | undefined;
   result(result: NotificationResult): unknown;
   signal(signal: SignalId): unknown;
   attached(target: AttachTarget): unknown;
-  /** @param idCompletion id of the completion that holds the callee's invocation id */
+  /**
+   * Converts a call's request to JSON.
+   *
+   * @param idCompletion id of the completion that holds the callee's invocation id
+   */
   callee(request: CallRequest, idCompletion: number): object;
 }

@@ -58,7 +58,8 @@ const ENDED_CODE = 409;
 function endOf({ result, wasCancelled }: CompletedStatus): State {
   if (result.kind === "success") return "succeeded";
   if (wasCancelled !== undefined) return wasCancelled ? "cancelled" : "failed";
-  // The invocation was killed, or it ended before `wasCancelled` was stored.
+  // The invocation was killed, or an older version that did not store `wasCancelled` ended it.
+  // Infer the state from the failure.
   const { code, message } = result.failure;
   if (code !== ENDED_CODE) return "failed";
   if (message === "killed") return "killed";

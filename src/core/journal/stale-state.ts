@@ -1,4 +1,7 @@
-/** Finds where the state that a handler has seen in its steps differs from its object's state. */
+/**
+ * Finds the state keys whose current value differs from the value that a handler's recorded steps
+ * read or wrote.
+ */
 import { decodeJson } from "#base/json-bytes";
 import { compareBytes, type InvocationId, type JournalEntry } from "#core/model/index";
 import { traitsOfStepKind } from "./step-kinds.ts";
@@ -41,8 +44,8 @@ export function findStaleState(
 }
 
 /**
- * Returns the state as the steps have seen it. `isWhole` means that the handler assumes there are
- * no other keys.
+ * Reconstructs the object's state from what the steps read and wrote. `isWhole` is true if the
+ * steps listed or cleared all keys, so the handler assumes that no other keys exist.
  */
 function knownFrom(steps: readonly Step[]) {
   let values = new Map<string, StaleValue["seen"]>();

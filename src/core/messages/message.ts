@@ -8,7 +8,7 @@ export interface ProtoMessage<T> {
   /** Fields that are undefined are left out. */
   encode(fields: Partial<T>): Buffer;
   /**
-   * Leaves out absent fields, and returns bytes as views of the source.
+   * Decodes a message. Absent fields are omitted, and byte fields are views of `source`.
    * @throws WireFormatError if the bytes are not such a message
    */
   decode(source: Uint8Array): Partial<T>;

@@ -48,9 +48,10 @@ export const findMessage = messagesOf(
 );
 
 /**
- * Adapts a contract for use in code. Field names become camelCase, and JSON values stay bytes,
- * which `json-value.ts` reads and writes. Edition 2023 makes a field that was sent present even if
- * it is empty: a workflow may have an empty key, and some clients send it.
+ * Adapts a protobuf schema for this codebase. Field names become camelCase, and JSON values stay
+ * bytes, which `json-value.ts` reads and writes. The schema is marked as edition 2023 so that an
+ * empty field differs from an absent one: a workflow may have an empty key, and some clients send
+ * it.
  */
 function inCode(file: object): INamespace {
   const text = JSON.stringify(file)

@@ -41,7 +41,10 @@ export interface InvocationRequest {
   readonly invokedBy: InvokedBy;
   /** Trace context of the caller's span: see `trace-context.ts`. */
   readonly traceParent: string | undefined;
-  /** Set by the state machine; see `core/state-machine/lineage.ts`. */
+  /**
+   * A name that stays the same if a restored cluster repeats the invocation. The state machine sets
+   * it; see `core/state-machine/lineage.ts`.
+   */
   readonly lineage?: string | undefined;
   readonly flow: CallFlow | undefined;
 }
@@ -61,18 +64,30 @@ export interface ResolvedCall {
   readonly side?: ReleaseSide | undefined;
 }
 
-/** The side of a gradual release on which a caller runs, and on which its callee stays. */
+/**
+ * Says whether a caller runs on the new or the old deployment of a gradual release. Its callees
+ * stay on the same side.
+ */
 export interface ReleaseSide {
   /** The name of the release. The side has no effect after the release has ended. */
   readonly release: string;
   readonly isNew: boolean;
-  /** The draw that chose the side for the first caller of the chain, if a draw did. */
+  /**
+   * The sample in which the first caller of this call chain was counted, if a hash assigned that
+   * caller to the new or old deployment.
+   */
   readonly draw?: ReleaseDraw | undefined;
-  /** The nearest caller that blocks other calls while it waits for this call. */
+  /**
+   * The nearest caller up the call chain that waits for this call while it holds an object key or a
+   * singleton.
+   */
   readonly blocker?: ReleaseBlocker | undefined;
 }
 
-/** An invocation that blocks the other calls of its singleton or its key until it ends. */
+/**
+ * An invocation that holds an object key or a singleton, so that other calls to it wait until the
+ * invocation ends.
+ */
 export interface ReleaseBlocker {
   /** The handler's full name, such as `Cart/add`. */
   readonly handler: string;
@@ -80,8 +95,8 @@ export interface ReleaseBlocker {
 }
 
 /**
- * Identifies the sample in which a gradual release counts an invocation. The draw is the hash that
- * assigns the invocation to a side.
+ * Identifies the sample in which a gradual release counts an invocation, after a hash (the draw)
+ * has assigned the invocation to the new or the old deployment.
  */
 export interface ReleaseDraw {
   /** Index of the entry in the release's history whose traffic share applied. */
@@ -109,7 +124,10 @@ export type JournalCommand =
   | {
       readonly kind: "output";
       readonly result: InvocationResult;
-      /** The units that the result reports as used. They replace the reserved cost. */
+      /**
+       * The flow-control units, such as tokens, that the result reports as actually used. They
+       * replace the cost that was reserved.
+       */
       readonly used?: Units | undefined;
     }
   | { readonly kind: "get-lazy-state"; readonly key: string; readonly completionId: number }
@@ -156,7 +174,10 @@ export type JournalCommand =
       readonly completionId: number;
     }
   | {
-      /** A call of the built-in service for permits, which starts no invocation. */
+      /**
+       * A call of the built-in service that acquires and releases flow-control permits. It starts
+       * no invocation.
+       */
       readonly kind: "permit";
       readonly request: PermitRequest;
       /** A fresh id, which the handler receives as the id of its callee. */
@@ -174,7 +195,9 @@ export type JournalCommand =
       readonly completionId: number | undefined;
     };
 
-/** A handler's request to the built-in service for permits. */
+/**
+ * A handler's request to acquire or release a permit, which is capacity under a flow-control limit.
+ */
 export type PermitRequest =
   | {
       readonly kind: "acquire";
@@ -184,17 +207,20 @@ export type PermitRequest =
       readonly maxWaitMs?: number | undefined;
     }
   | { readonly kind: "release"; readonly permit: string; readonly used: Units }
-  /** The call fails with 400. The problem is stored unencrypted, so it must not quote any value. */
+  /**
+   * An invalid request, which fails with 400. `problem` is stored unencrypted, so it must not quote
+   * any user value.
+   */
   | { readonly kind: "invalid"; readonly problem: string };
 
-/** Handler kinds that may write state. */
+/** Returns whether a handler of this type may write state. */
 export function canWriteState(handlerType: HandlerType): boolean {
   return handlerType !== "shared";
 }
 
 /**
- * Returns whether a call comes from a numbered record of a source, such as Kafka. The sender of
- * such a record cannot be notified of a later refusal.
+ * Returns whether a call was made from an ingested record with an offset, such as a Kafka record.
+ * Once the record is acknowledged, its sender cannot be told that the call was refused.
  */
 export function isSourceRecord({
   invokedBy,

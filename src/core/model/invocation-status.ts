@@ -51,13 +51,13 @@ export interface InvocationMetadata {
    */
   readonly incarnation: number;
   /**
-   * The random seed of the journal that the invocation took over. If undefined, it uses its own
-   * seed.
+   * The random seed of the earlier invocation whose journal this invocation continues. If
+   * undefined, the invocation derives its own seed.
    */
   readonly randomSeed: Uint64Halves | undefined;
   /**
-   * The number of commands that a restart kept, if the invocation may only start when the object's
-   * state is still as those commands saw it.
+   * For a restart with a state check: the number of commands kept from the old journal. The
+   * invocation may start only if the object's state is still as those commands saw it.
    */
   readonly checkedCommands?: number | undefined;
   /** The requested start time. Undefined if the invocation was to start immediately. */
@@ -68,19 +68,24 @@ export interface InvocationMetadata {
    */
   readonly submission?: string | undefined;
   /**
-   * The value from which the ids of its events are derived; see `core/state-machine/lineage.ts`.
+   * A name that stays the same if a restored cluster repeats the invocation. The ids of its
+   * outgoing events are derived from it; see `core/state-machine/lineage.ts`.
    */
   readonly lineage?: string | undefined;
   /**
-   * For an outgoing event, the scope of the invocation that sent it. That scope's key encrypts it.
+   * For an outgoing event, the scope of the invocation that sent it. The event is encrypted with
+   * that scope's encryption key.
    */
   readonly senderScope?: string | undefined;
   readonly flow?: CallFlow | undefined;
-  /** Set when the invocation joins its group. */
+  /**
+   * The invocation's membership in a debounce, batch or singleton group. Set when it joins the
+   * group.
+   */
   readonly seat?: GroupMembership | undefined;
   /**
-   * The invocation has come under a limit, and has a row of claims until it ends. This can be set
-   * at any time, and is never cleared.
+   * True if a flow-control limit has applied to the invocation, which then has a `Claims` row until
+   * it ends. The flag can be set at any time, and is never cleared.
    */
   readonly hasClaims?: boolean | undefined;
   /** The invocation runs the `stet.on-expiry` handler before its object expires. */
@@ -93,7 +98,8 @@ export interface InvocationMetadata {
 export type ResponseSink =
   | {
       /**
-       * A client request at the leader of `epoch`. Requests of earlier epochs have no caller left.
+       * A client request that waits at the leader of Raft term `epoch`. If that term has passed,
+       * the client no longer waits there.
        */
       readonly kind: "request";
       readonly epoch: number;
@@ -107,13 +113,20 @@ export type ResponseSink =
       /** Wire type of the completion: Call or AttachInvocation. */
       readonly notificationType: number;
       /**
-       * The incarnation of the waiting invocation. A later run with its id does not get the result.
+       * The log index at which the waiting invocation was accepted. A later invocation that reuses
+       * its id does not get the result.
        */
       readonly incarnation: number;
-      /** Set only for a call that waits in a group: the invocation whose result it gets. */
+      /**
+       * Set only for a call that waits in a debounce, batch or singleton: the invocation whose
+       * result it gets.
+       */
       readonly runId?: InvocationId | undefined;
     }
-  /** A page of further sinks in a separate row, which keeps a popular invocation's row small. */
+  /**
+   * Refers to a separate row with further waiting callers, which keeps the row of a popular
+   * invocation small.
+   */
   | { readonly kind: "page"; readonly page: number };
 
 /** The deployment and protocol version to which an invocation is pinned. */
@@ -144,7 +157,10 @@ export interface ScheduledStatus extends LiveStatus {
   readonly kind: "scheduled";
 }
 
-/** The invocation waits in its group, for its key, or for a concurrency limit of its scope. */
+/**
+ * The invocation is queued: in a call group, for the lock of its key, or for a concurrency limit of
+ * its scope.
+ */
 export interface InboxedStatus extends LiveStatus {
   readonly kind: "inboxed";
   readonly inboxedAtMs: number;

@@ -7,9 +7,15 @@ import type { InvocationTarget } from "./invocation-target.ts";
 const SERVICE_PREFIX = "stet.events.";
 
 export const EVENT_HANDLER = "send";
-/** Header of an event that a rule has sent: an `EndNotice` as JSON. */
+/**
+ * The header that holds an `EndNotice` as JSON, in an event that reports the end or pause of an
+ * invocation.
+ */
 export const END_NOTICE_HEADER = "stet-end";
-/** Header with the message of the failure, which may be encrypted. */
+/**
+ * The header that holds the failure message, possibly encrypted, in an event that reports the end
+ * or pause of an invocation.
+ */
 export const END_ERROR_HEADER = "stet-end-error";
 /** The metadata key under which a dead letter's failure holds the receiver's response. */
 export const RESPONSE_METADATA = "answer";

@@ -39,14 +39,20 @@ export interface ScheduledCallee {
   readonly limitKey: string | undefined;
   readonly headers: readonly Header[];
   readonly payload: Uint8Array;
-  /** The member of the payload, a JSON object, that receives the due time. */
+  /**
+   * The name of the member under which the due time is added to the payload, which must be a JSON
+   * object.
+   */
   readonly dueMember: string | undefined;
 }
 
 /** A schedule as the user defines it. */
 export interface ScheduleDefinition {
   readonly name: string;
-  /** The name shared by schedules that are declared together. */
+  /**
+   * The name of the set to which the schedule belongs, if it was declared together with other
+   * schedules.
+   */
   readonly set: string | undefined;
   readonly call: ScheduledCallee;
   readonly timing: ScheduleTiming;
@@ -131,7 +137,10 @@ export interface SchedulePause {
   readonly isJoint?: boolean | undefined;
 }
 
-/** The registration of the schedule's handler at the time of the last call. */
+/**
+ * The target, retention and flow control of a schedule's handler, as they were registered at the
+ * time of the schedule's last call.
+ */
 export interface ResolvedCallee {
   readonly target: InvocationTarget;
   readonly retention: Retention;
@@ -139,16 +148,19 @@ export interface ResolvedCallee {
   /** The service requires a scope and the schedule has none, so each call fails. */
   readonly lacksScope?: boolean | undefined;
   /**
-   * The leader computes `flow` for each call as it starts, since key, input and headers depend on
-   * the due time. Without this flag, as in format 5, all calls use the `flow` computed last.
+   * True if the leader computes `flow` separately for each call, since key, input and headers
+   * depend on the due time. Without this flag, as in data format 5, all calls reuse the `flow` that
+   * was computed last.
    */
   readonly isReadPerCall?: boolean | undefined;
   /**
-   * The due time of the single call to which `flow` and `problem` apply. Rows store none of these.
+   * The due time of the one call for which `flow` and `problem` were computed. These per-call
+   * values are not stored in the schedule's row.
    */
   readonly readForMs?: number | undefined;
   /**
-   * The reason why that call fails without an invocation, where a client's call would get a 400.
+   * The reason why the call for `readForMs` is invalid. That call fails without creating an
+   * invocation, where a client's call would get a 400.
    */
   readonly problem?: string | undefined;
 }
@@ -170,12 +182,15 @@ export interface ScheduleStatus {
   readonly next: NextDue | undefined;
   readonly backfill: ScheduleBackfill | undefined;
   readonly callee: ResolvedCallee | undefined;
-  /** The number of calls so far. `dueCallCount` excludes those of triggers and backfills. */
+  /**
+   * The number of calls that the schedule has made. `dueCallCount` is the same count without manual
+   * triggers and backfills.
+   */
   readonly callCount: number;
   readonly dueCallCount: number;
   /**
-   * No schedule of this name has made a call for a later due time than this, so such a call is
-   * certainly new. Undefined if unknown.
+   * An upper bound on the due times for which any schedule of this name has made a call. A call for
+   * a later due time cannot be a duplicate. Undefined if unknown.
    */
   readonly calledUpToMs: number | undefined;
   readonly failuresInRow: number;
@@ -223,8 +238,8 @@ export function scheduleIdOf(name: string): InvocationId {
 export const SCHEDULE_RUNS_MAX = 1_000;
 
 /**
- * Returns whether the first waiting due time may start. It then waits only for the leader to
- * prepare its call.
+ * Returns whether the schedule may start its first queued due time: it is not paused, and its
+ * overlap policy allows another run. The leader still has to prepare the call.
  */
 export function mayStartWaiting(status: ScheduleStatus): boolean {
   const { pause, waiting, running, callee, definition } = status;
@@ -234,8 +249,8 @@ export function mayStartWaiting(status: ScheduleStatus): boolean {
 }
 
 /**
- * Returns a time that no known trigger has used. A call's id is derived from its time, so each
- * trigger needs a distinct one.
+ * Returns a timestamp for a manual trigger that differs from those of all known triggers. The
+ * call's id is derived from the timestamp, so it must be unique.
  */
 export function unusedTriggerTime(status: ScheduleStatus, fromMs: number): number {
   const { running, waiting, results } = status;
@@ -310,7 +325,8 @@ function identityOf(
   firing: string,
 ): Pick<FiredCall, "id" | "idempotencyKey"> {
   if (target.key === undefined && target.scope === undefined) {
-    // The call may run in any partition, and starts soonest in that of its schedule.
+    // Without a key or scope, the call may run in any partition. Use the schedule's own partition,
+    // where the call starts soonest.
     writeKeyPartition(schedule, partitionKey);
     const id = invocationIdFromParts(partitionKey, sha256(encoder.encode(firing)));
     return { id, idempotencyKey: undefined };

@@ -1,4 +1,7 @@
-/** Stored form of the catalogue of objects. Field numbers are never reused. */
+/**
+ * Stored form of the object catalogue, which tracks the expiry and indexes of virtual objects.
+ * Field numbers are never reused.
+ */
 import {
   bool,
   field,

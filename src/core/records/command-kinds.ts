@@ -1,6 +1,6 @@
 /**
- * The size and the rows to prefetch for each kind of record. A new kind does not compile without
- * its row.
+ * A table that gives, for each kind of log record, its payload size and the invocation rows to
+ * prefetch. A new kind does not compile without an entry.
  */
 
 import {

@@ -4,26 +4,35 @@
  * `FORMAT_VERSION` of the data directory. Until then, nodes can roll back to the previous version.
  */
 const FIRST_FORMATS = {
-  /** Records store a large value only once. */
+  /**
+   * Log records store a large value only once, instead of in both its wire form and its decoded
+   * form.
+   */
   "values-once": 3,
   /**
    * Each failed attempt has an event in the journal, and ended invocations say whether they were
    * cancelled.
    */
   "event-notes": 3,
-  /** Callers can wait for the outcome of a change of state. */
+  /** A client that changes an object's state can wait for the outcome. */
   "awaited-patches": 3,
   schedules: 3,
   "paused-queues": 3,
   /** Clients can use the promises of workflows. */
   "outside-promises": 3,
-  /** Auxiliary rows beside the tables, which the previous version would not keep up to date. */
+  /**
+   * The partition store keeps auxiliary rows beside its tables, which the previous version would
+   * not keep up to date.
+   */
   "side-notes": 3,
-  /** Records identify the client request that created an invocation. */
+  /** Log records identify the client request that created an invocation. */
   submissions: 4,
   /** A pause lets a running step deliver its result. */
   "pauses-after-steps": 4,
-  /** Records of schedules follow the strict rules (`isStrict`). */
+  /**
+   * A change of a schedule neither loses nor adds a call. Log records that follow these rules have
+   * `isStrict`.
+   */
   "strict-schedules": 4,
   /** Concurrency rules are stored in a separate row. */
   "own-rules": 4,
@@ -31,7 +40,7 @@ const FIRST_FORMATS = {
   "ended-journals": 4,
   /** User contents are encrypted. */
   "sealed-contents": 4,
-  /** Each deployment is stored in a separate document. */
+  /** Each deployment is stored in a separate metadata document. */
   "deployment-documents": 4,
   /** Subscriptions turn records of other systems into calls. */
   subscriptions: 4,
@@ -45,33 +54,54 @@ const FIRST_FORMATS = {
   "trace-contexts": 4,
   /** Nodes deliver events to destinations, and partitions have rules that send them. */
   "outgoing-events": 4,
-  /** Records carry the numbers of cuts, which backups need. */
+  /**
+   * Log records carry the numbers of backup cuts, which are consistent points across all
+   * partitions.
+   */
   cuts: 4,
   /** The metadata stores saved views, and failure causes that users have marked as known. */
   "shared-lists": 4,
   /** Operators can supply the result of a step, and another input for a restart. */
   "given-results": 4,
-  /** Invocations have lineages, from which the ids of their events are derived. */
+  /**
+   * Invocations have names that survive a restore (lineages), from which the ids of their outgoing
+   * events are derived.
+   */
   lineages: 5,
-  /** A restart can require that the steps it keeps agree with the state at the time it starts. */
+  /**
+   * A restart can require that the object's state is still as the steps kept from the old journal
+   * saw it.
+   */
   "checked-reruns": 5,
-  /** The source of an outbox may name several hosts. */
+  /** A subscription to a PostgreSQL outbox table may name several database hosts. */
   "outbox-hosts": 5,
   /** The change feed may export to `gs://` and `az://`. */
   "cloud-exports": 5,
-  /** The low watermark of a source's stream has a fingerprint of the last record before it. */
+  /**
+   * The low watermark of a source stream includes a fingerprint of the last ingested record below
+   * it.
+   */
   landmarks: 5,
-  /** The streams of a Kafka topic keep their names when the topic gets an id. */
+  /**
+   * The source streams that stand for a Kafka topic's partitions keep their names when the topic
+   * gets an id.
+   */
   "kept-stream-names": 5,
-  /** All secrets in documents are encrypted, each as a separate object. */
+  /** All secrets in metadata documents are encrypted, each as a separate object. */
   "encrypted-secrets": 5,
-  /** An outbox may fall back to or from TLS: `sslmode` may be `allow` or `prefer`. */
+  /**
+   * The connection to a PostgreSQL outbox may fall back to or from TLS: `sslmode` may be `allow` or
+   * `prefer`.
+   */
   "outbox-fallbacks": 5,
-  /** An outbox may have further options of libpq, such as `channel_binding`. */
+  /**
+   * The connection to a PostgreSQL outbox may have further libpq options, such as
+   * `channel_binding`.
+   */
   "outbox-parameters": 5,
-  /** Sessions may have restricted roles. */
+  /** Login sessions may have roles that are restricted to some services, scopes or keys. */
   "limited-sessions": 5,
-  /** A change of state can remove the promises of a workflow that has no run. */
+  /** Replacing a workflow's state can also remove its promises, if the workflow has no run. */
   "cleared-promises": 5,
   /** Tokens may have a rate limit. */
   "token-rates": 5,
@@ -111,17 +141,25 @@ const FIRST_FORMATS = {
   /** A rule keeps the text of a pattern whose parts are stored as hashes. */
   "written-patterns": 6,
   /**
-   * Waiting calls lease slots, budgets defer large calls, and cancellations interrupt every wait.
-   * The calls of a group record which invocation ran for them, keep their order, and always store a
-   * result. A record that was acknowledged to its source is never refused, and the records of a
-   * source join a group in order.
+   * Changes how calls wait:
+   * - A waiting call holds concurrency slots only for a limited time, a budget lets small calls
+   *   pass large ones, and a cancellation interrupts every wait.
+   * - The calls of a debounce, batch or singleton record which invocation ran for them, keep their
+   *   order, and always store a result.
+   * - An ingested record is never refused once it was acknowledged, and the records of one source
+   *   join a call group in order.
    */
   waits: 6,
-  /** A call from one side of a gradual release stays on that side. */
+  /**
+   * A call from the new or old deployment of a gradual release stays on that side of the release.
+   */
   "release-sides": 6,
-  /** Signed links have the short form, and suspensions record the handler's earlier races. */
+  /**
+   * Signed links use a shorter encoding. A suspension also records what the handler awaited in
+   * earlier races.
+   */
   "short-links": 6,
-  /** The leader reads the limit, cost and group of each call of a schedule as it starts. */
+  /** The leader computes the limit, cost and call group separately for each call of a schedule. */
   "read-firings": 6,
 } as const satisfies Record<string, number>;
 

@@ -95,7 +95,9 @@ export const groupedCallsCodec = message<GroupedCalls>({
 
 type MessageOf<Kind> = Extract<OutboxMessage, { readonly kind: Kind }>;
 
-/** Cases of `outboxMessageCodec`. */
+/**
+ * The codecs of the outbox messages about call groups. They are variants of `outboxMessageCodec`.
+ */
 export const GROUP_MESSAGES = {
   "join-group": variant<MessageOf<"join-group">>(20, joiningFields),
   "leave-group": variant<MessageOf<"leave-group">>(21, {

@@ -10,8 +10,8 @@ const NOTHING = new Uint8Array();
 type CommandEvent = Extract<AttemptEvent, { readonly kind: "command" }>;
 
 /**
- * A handler's command whose value is stored only inside its wire body. `valueStart` and
- * `valueLength` locate the value there.
+ * A compact form of a handler's command, whose value is stored only inside the wire body instead of
+ * twice. `valueStart` and `valueLength` locate the value there.
  */
 export interface LeanEvent extends Omit<CommandEvent, "kind"> {
   readonly kind: "lean-command";
@@ -30,7 +30,10 @@ export function leanCommand(command: Command): Command {
   return { ...command, events: events as readonly AttemptEvent[] };
 }
 
-/** Restores the full event from a lean one. The value becomes a view of the body. */
+/**
+ * Converts a compact event, which stores its value only once, back to the full event. The value
+ * becomes a view of the wire body.
+ */
 export function restoreLeanEvent(event: AttemptEvent | LeanEvent): AttemptEvent {
   if (event.kind !== "lean-command") return event;
   const { type, body, requiresAck, valueStart, valueLength } = event;

@@ -112,7 +112,8 @@ const callerCodec = union<InvokedBy>({
 });
 
 /**
- * Leaves out the property `side` when it is unset, as the state machine does. Few calls have one.
+ * The codec for an invocation's caller. Decoding omits the property `side` (of a gradual release)
+ * when it is unset, as the state machine does. Few calls have one.
  */
 export const invokedByCodec: Codec<InvokedBy> = {
   ...callerCodec,

@@ -1,4 +1,7 @@
-/** Stored form of what subscriptions write. Field numbers are never reused; see the README. */
+/**
+ * Stored form of the batches and offsets with which subscriptions ingest records. Field numbers are
+ * never reused; see the README.
+ */
 import { type Codec, field, message, optional, repeated, string, uint } from "#base/wire-codec";
 import type {
   HighWatermark,

@@ -242,7 +242,10 @@ export const promiseCodec: Codec<PromiseStatus> = message<PromiseStatus>({
   listenerPage: optional(3, uint),
 });
 
-/** A page of sinks, stored in a separate row from the invocation or promise that they wait for. */
+/**
+ * A page of waiting callers, stored in a separate row from the invocation or promise that they wait
+ * for.
+ */
 export interface StoredSinkPage {
   readonly sinks: readonly ResponseSink[];
 }
@@ -251,7 +254,10 @@ export const sinkPageCodec: Codec<StoredSinkPage> = message<StoredSinkPage>({
   sinks: repeated(1, sinkCodec),
 });
 
-/** The only case of `sinkCodec` to which another partition can send a result. */
+/**
+ * Encodes a waiting caller that is an invocation. It is the only kind of caller to which another
+ * partition can send a result.
+ */
 const invocationSinkCodec: Codec<InvocationSink> = union<InvocationSink>({
   invocation: invocationSinkVariant,
 });
@@ -332,8 +338,8 @@ const storedRuleCodec = message<StoredRule>({
 });
 
 /**
- * Stores every kind of rule in the form of a limit, which every version can read. A pause becomes a
- * limit of zero, with a pattern that no scope can match.
+ * Converts any kind of partition rule to the stored form of a concurrency limit, which every
+ * version can read. A paused queue becomes a limit of zero, with a pattern that no scope can match.
  */
 function storedRule(rule: PartitionRule): StoredRule {
   switch (rule.kind) {

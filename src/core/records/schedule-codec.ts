@@ -105,7 +105,7 @@ const backfillCodec: Codec<ScheduleBackfill> = preservingMessage<ScheduleBackfil
   wakeMs: field(2, uint),
   endMs: field(3, uint),
   everyMs: field(4, uint),
-  // These two fields are written only once the format allows `strict-schedules`.
+  // `later` and `timing` are written only once the cluster's format allows `strict-schedules`.
   later: repeated(5, missedCodec),
   timing: optional(6, timingCodec),
 });

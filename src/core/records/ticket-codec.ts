@@ -1,4 +1,7 @@
-/** Stored form of tickets and of the rows of limits. Field numbers are never reused. */
+/**
+ * Stored form of flow-control tickets (requests for capacity) and of the rows that limits keep.
+ * Field numbers are never reused.
+ */
 import {
   bool,
   bytes,

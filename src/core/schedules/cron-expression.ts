@@ -6,9 +6,9 @@ const DAYS = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
 const fieldsOf = (expression: string) => expression.trim().split(/\s+/);
 
 /**
- * Rewrites an expression in EventBridge's dialect, which ends with a year and has no seconds.
- * Returns undefined for any other. The dialect is recognisable because its day or weekday is always
- * `?`, in a position where other six-field expressions have the hour or the month.
+ * Converts a cron expression in AWS EventBridge's dialect, which ends with a year and has no
+ * seconds, to the usual form. Returns undefined for other dialects. EventBridge always has `?` as
+ * its day or weekday, where other six-field expressions have the hour or the month.
  */
 function withoutYear(expression: string): string | undefined {
   const plain = expression.replace(/^\s*cron\((.*)\)\s*$/, "$1");
@@ -41,9 +41,9 @@ export function findCronProblem(expression: string): string | undefined {
 }
 
 /**
- * Returns whether a day must match both the day of the month and the weekday. As in a crontab,
- * either is enough only if neither field begins with a star. So days 8-14 and every seventh weekday
- * mean the second Sunday.
+ * Returns whether a date must match both the day-of-month field and the weekday field. As in
+ * crontab, both must match if either field begins with `*` or `?`; otherwise one match is enough.
+ * So days 8-14 and every seventh weekday mean the second Sunday.
  */
 export function needsBothDays(expression: string): boolean {
   const fields = fieldsOf(expression);

@@ -12,8 +12,8 @@ import {
 import { dueAfter, dueUpTo } from "./due-times.ts";
 
 /**
- * The `everyMs` of a backfill that catches up on missed due times. A backfill that an operator
- * requests always has a larger value, which tells the two apart.
+ * The delay between the calls of an automatic backfill of missed due times. A backfill that an
+ * operator requests always has a larger `everyMs`, which tells the two apart.
  */
 const CATCH_UP_MS = 0;
 /** The most ranges of missed times that can wait for the end of a backfill. */
@@ -145,8 +145,9 @@ function planDue(
       const missed = { dueMs, untilMs: lastMs };
       const plan = { ...actOn(definition, lastMs), firings: [] };
       if (backfill === undefined) return { ...plan, backfill: catchUpWith([missed], nowMs) };
-      // The running backfill covers an earlier range, and the times in between have had their
-      // calls. Only strict schedules can queue a separate range; others extend the running one.
+      // Another backfill is running over an earlier range, and the due times in between have
+      // already fired. With `isStrict`, queue the missed range separately; without it, extend the
+      // running backfill.
       if (isStrict !== true) return { ...plan, backfill: { ...backfill, endMs: lastMs } };
       if (backfill.later.length === LATER_MAX) return { ...plan, missed };
       return { ...plan, backfill: { ...backfill, later: [...backfill.later, missed] } };

@@ -57,7 +57,8 @@ export function readFuture(reader: ByteReader, depthMax: number): Future | typeo
       if (future.nested === NO_FUTURES) future.nested = [];
       future.nested.push(child);
     } else if (tag === 0x28) {
-      // Treat a combinator of a later version as `unknown`, which resumes the handler earliest.
+      // Decode a combinator from a later protocol version as `unknown`, which is safe because it
+      // resumes the handler earliest.
       future.combinator = COMBINATORS[reader.readUint32()] ?? "unknown";
     } else if (!readFutureLeaf(reader, tag, future)) reader.skip(tag);
   }

@@ -27,9 +27,12 @@ export interface Acceptance {
 
 /** The caller of an invocation. */
 export interface Requester {
-  /** The sink that gets the result. Undefined if no caller waits. */
+  /** The waiting caller that gets the result. Undefined if no caller waits. */
   readonly sink: DirectSink | undefined;
-  /** The `submission` of the `invoke` command. Undefined for calls from handlers and schedules. */
+  /**
+   * Identifies the client request, and is equal in all its retries. Undefined for calls from
+   * handlers and schedules.
+   */
   readonly submission: string | undefined;
   readonly isExpiry?: true | undefined;
 }
@@ -44,11 +47,12 @@ export function acceptRequest(
 ): Acceptance {
   const existing = turn.state.invocations.get(request.id);
   const isOwn = submission !== undefined && existing?.metadata.submission === submission;
-  // A source would take the response to a repeat for an acknowledgement of its record. So a refused
-  // record always gets a new try, even from the same submission.
+  // The sender of an ingested record would mistake the reply to a duplicate for an acknowledgement.
+  // So a record that was refused is always tried again, even if it repeats the same request.
   const isNewTry = !isOwn || request.flow?.refusable !== undefined;
   if (existing?.kind === "completed" && wasRefused(existing) && isNewTry) {
-    // A refusal does not use up the idempotency key, or the key of a workflow.
+    // A refused call does not use up its idempotency key or workflow key, so remove it and accept
+    // the new request.
     purgeResult(turn, request.id, existing);
   } else if (existing !== undefined) {
     if (!isOwn) noteJoin(turn, request.id, submission);

@@ -66,8 +66,8 @@ export function apply(
   if (command.kind !== "check-digest") applyCommand(turn, command);
   rememberReply(turn, command, firstEffect);
   if (loopback.length > 1 && keepsLineages(state)) state.invocations.expect(eventIdsIn(loopback));
-  // Messages may cause more messages. Each chain ends, since a called handler sends nothing until
-  // an attempt runs.
+  // Apply the messages that this partition has sent to itself, which may cause more. The loop ends,
+  // since a called handler sends nothing until an attempt runs.
   for (let i = 0; i < loopback.length; i++) applyMessage(turn, loopback[i] as OutboxMessage);
   if (state.limits.order.firstDue !== limitsDue) effects.push({ kind: "limits-due" });
 }
@@ -140,9 +140,9 @@ function applyCommand(turn: Turn, command: Exclude<Command, CommandOf<"check-dig
 }
 
 /**
- * Applies a record that depends on other partitions. If those partitions had passed a cut, this
- * partition passes it just before the record, so that nothing before a cut depends on anything
- * after it.
+ * Applies a log record that depends on other partitions. If those had already passed a backup cut,
+ * this partition marks the cut just before the record, so that nothing before a cut depends on
+ * anything after it.
  */
 function applyAfterCut(
   turn: Turn,

@@ -3,7 +3,10 @@ import type { RequestId } from "./command.ts";
 /** The entries that a node adds to the audit log in one record, in order. */
 export interface AuditBatch {
   readonly source: AuditPosition;
-  /** Changes that are starting. Each gets an entry even if its node dies before it ends. */
+  /**
+   * Audited operations that are starting. Each gets an audit entry even if its node dies before the
+   * operation ends.
+   */
   readonly begun: readonly BegunChange[];
   readonly entries: readonly AuditEntry[];
   /** Entries that were added before this time are removed. */
@@ -12,37 +15,42 @@ export interface AuditBatch {
   readonly bytesMax: number;
 }
 
-/** Identifies a batch, so that a repeated batch has no effect. */
+/** Identifies a node's batch of audit entries, so that a repeated batch has no effect. */
 export interface AuditPosition {
   readonly nodeId: number;
   /** Random name of this run of the node's process. */
   readonly run: string;
-  /** Counts from 1 in each run. The node sends the next batch only after this one was applied. */
+  /**
+   * The batch number, which restarts at 1 with each process. The node sends the next batch only
+   * after this one was applied.
+   */
   readonly batch: number;
 }
 
 export interface BegunChange {
-  /** Unique within the run of its node. */
+  /** Identifies the operation within one process lifetime of its node. */
   readonly id: number;
-  /** Members of a JSON object, without braces and without the result. */
+  /** The audit entry without its result, as the members of a JSON object without the braces. */
   readonly text: string;
 }
 
 export interface AuditEntry {
-  /** The id of the begun change that this entry ends, if there is one. */
+  /** The id under which the start of the operation was reported, if it was. */
   readonly begunId: number | undefined;
-  /** Members of a JSON object, without braces. */
+  /** The audit entry, as the members of a JSON object without the braces. */
   readonly text: string;
 }
 
 /** The state that the partition keeps for each node that has sent entries. */
 export interface AuditSource extends AuditPosition {
-  /** The node's earlier runs, newest first. Late batches from them are ignored. */
+  /**
+   * The names of the node's earlier processes, newest first. Late batches from them are ignored.
+   */
   readonly runsBefore: readonly string[];
   readonly begun: readonly OpenChange[];
 }
 
-/** A change that has begun, and whose end has not been reported. */
+/** An audited operation that has begun, and whose end has not been reported. */
 export interface OpenChange extends BegunChange {
   readonly sinceMs: number;
 }
@@ -51,7 +59,7 @@ export interface OpenChange extends BegunChange {
 export interface AuditSegment {
   /** Number of its first entry. */
   readonly first: number;
-  /** Hash of the entry before, which may have been removed. */
+  /** The hash of the audit entry just before this segment. That entry may have been removed. */
   readonly previous: string;
   /**
    * Number and hash of the last entry. While the segment is empty, they are those of the entry

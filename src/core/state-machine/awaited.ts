@@ -1,4 +1,7 @@
-/** Determines whether an awakeable or a promise can still get its result, for signed links. */
+/**
+ * Determines whether an awakeable or a promise can still be completed. Signed links, which complete
+ * them from outside, need this.
+ */
 import {
   decodeNotification,
   type InvocationId,
@@ -35,7 +38,8 @@ export function stateOfAwaited(state: PartitionState, awaited: AwakeableOrPromis
     if (found?.result !== undefined) return "answered";
   }
   if (status.kind === "completed") return "ended";
-  // Before the run starts, a promise can store its result, but a signal would be lost.
+  // Before the invocation starts, a promise can already store its result, but a signal would be
+  // lost.
   if (!takesNotifications(status)) return signal === undefined ? "open" : "unknown";
   if (signal !== undefined && state.journals.index(id).notifications.has(signalKey(signal))) {
     return "answered";
@@ -73,7 +77,10 @@ export function findSignalEntry(
   return journals.view(id).entries.find(isIt);
 }
 
-/** Returns the refusal for a command with `ifOpen`, or undefined if the command may take effect. */
+/**
+ * Returns an error reply if the awakeable or promise can no longer be completed, and undefined if
+ * it can. Commands that set `ifOpen` use it.
+ */
 export function refusalUnlessOpen(
   state: PartitionState,
   awaited: AwakeableOrPromise,

@@ -34,13 +34,13 @@ export interface ChangePosition {
 }
 
 export interface ChangeRow extends ChangePosition {
-  /** The mark of the change before. */
+  /** The running checksum (`mark`) of the previous change. */
   readonly previousMark: number;
   readonly timeMs: number;
   readonly change: FeedChange;
   /**
-   * The change's position before a restore into other partitions. Readers still identify it by
-   * that.
+   * The change's original partition and position, if a restore moved it to another partition.
+   * Readers still identify the change by this position.
    */
   readonly origin?: ChangeOrigin | undefined;
 }
@@ -75,11 +75,11 @@ export interface ChangeSink {
   /** Names the destination. */
   readonly name: string;
   readonly position: ChangePosition;
-  /** The last change of the file that is being written. */
+  /** For an export to files: the number of the last change in the file that is being written. */
   readonly plannedUpTo: number | undefined;
 }
 
-/** Everything about the changes of a partition except the changes themselves. */
+/** The metadata of a partition's change feed: settings, retained segments and export positions. */
 export interface ChangeLogHead {
   /** Revision of the settings. A record with a lower revision is stale. */
   readonly revision: number;
@@ -89,7 +89,7 @@ export interface ChangeLogHead {
   readonly start: ChangePosition;
   /** Oldest first. */
   readonly segments: readonly ChangeSegment[];
-  /** The latest first. */
+  /** The export position of each destination, most recently used first. */
   readonly sinks: readonly ChangeSink[];
 }
 
@@ -110,8 +110,8 @@ export function endOfChanges({ start, segments }: ChangeLogHead): ChangePosition
 }
 
 /**
- * Turns the feed on or off, or changes its settings. A repeat removes the changes that have
- * expired.
+ * Turns the change feed on or off, or changes its settings. Repeating the command with the same
+ * settings removes expired changes.
  */
 export interface ConfigureChanges {
   readonly kind: "configure-changes";
@@ -119,7 +119,10 @@ export interface ConfigureChanges {
   readonly settings: ChangeLogSettings | undefined;
 }
 
-/** Replaces a sink's position, if it still equals `from` (compare and swap). */
+/**
+ * Replaces the export position of a change-feed destination, if it still equals `from` (compare and
+ * swap).
+ */
 export interface MoveChangeSink {
   readonly kind: "move-change-sink";
   readonly feedId: number;

@@ -45,7 +45,10 @@ export interface LogRecord {
   readonly command: Command;
 }
 
-/** Any stored timer. To add a kind, extend one of the two types and fix the compiler's errors. */
+/**
+ * Any stored timer. To add a kind, extend `Timer` or `RetentionExpiry` and fix the compiler's
+ * errors.
+ */
 export type AnyTimer = Timer | RetentionExpiry;
 
 /** Timers that the leader proposes as soon as they are due. */
@@ -56,15 +59,18 @@ export type Timer =
       readonly invocationId: InvocationId;
       readonly completionId: number;
       /**
-       * The incarnation of the sleeping invocation. It is 0 in timers from versions that did not
-       * store it.
+       * The log index at which the sleeping invocation was accepted, which tells it from a later
+       * one with the same id. It is 0 in timers from versions that did not store it.
        */
       readonly incarnation: number;
     }
   | { readonly kind: "start"; readonly timeMs: number; readonly invocationId: InvocationId }
-  /** The lease of an invocation ends, or its wait for a permit. */
+  /**
+   * A flow-control deadline: an invocation's lease on concurrency slots expires, or its wait for a
+   * permit times out.
+   */
   | { readonly kind: "claims"; readonly timeMs: number; readonly invocationId: InvocationId }
-  /** The calls that wait in a group may be due. */
+  /** The calls that wait in a debounce or batch may be due to run. */
   | { readonly kind: "group"; readonly timeMs: number; readonly groupId: InvocationId }
   /** A stream may have expired. */
   | { readonly kind: "stream"; readonly timeMs: number; readonly streamId: InvocationId }
@@ -90,8 +96,8 @@ export interface LimitRule extends RuleLimits {
   /** `scope`, `scope/l1` or `scope/l1/l2`; each component literal or `*`. */
   readonly pattern: string;
   /**
-   * Every rule has this once the format allows `flow-control`. Under a rule without it, calls wait
-   * in order of arrival, as in earlier versions.
+   * The rule's settings other than concurrency. Every rule has them once the cluster's format
+   * allows `flow-control`. Without them, calls wait in order of arrival, as in earlier versions.
    */
   readonly flow?: FlowLimits | undefined;
 }
@@ -100,8 +106,8 @@ export interface LimitRule extends RuleLimits {
 export interface PauseRule {
   readonly kind: "pause";
   /**
-   * The path under which the invocations wait: a prefix that no scope can have, and the queue's
-   * number.
+   * The pseudo limit path under which the queue's invocations wait: a prefix that no scope can
+   * have, followed by the queue's number.
    */
   readonly path: string;
 }
@@ -111,7 +117,10 @@ export type PinChange =
   | { readonly kind: "keep" }
   /** The next attempt chooses the latest deployment and its protocol version. */
   | { readonly kind: "unpin" }
-  /** Fails with `deployment-not-changeable` unless pinned; keeps the protocol version. */
+  /**
+   * Moves the pin to another deployment, and keeps the protocol version. Fails with
+   * `deployment-not-changeable` if the invocation is not pinned.
+   */
   | {
       readonly kind: "move";
       readonly deploymentId: DeploymentId;
@@ -139,9 +148,9 @@ export type Command =
       /** The id was generated for this request: no earlier record contains it. */
       readonly isFresh?: boolean | undefined;
       /**
-       * Equal in every try of one client request. Together with the invocation id, it distinguishes
-       * a repeated request from a different one. Empty if the id alone does that, and undefined in
-       * records of format 3.
+       * Identifies the client request, and is equal in all its retries. Together with the
+       * invocation id, it tells a retry from a different request. Empty if the id alone suffices,
+       * and undefined in log records of format 3.
        */
       readonly submission?: string | undefined;
     }
@@ -162,16 +171,25 @@ export type Command =
       readonly producer: number;
       /** The messages, with consecutive outbox sequence numbers. */
       readonly items: readonly DeliveredMessage[];
-      /** The last cut that the producer has passed. This record belongs after it. */
+      /**
+       * The number of the last backup cut that the sending partition has passed. This log record
+       * must come after that cut.
+       */
       readonly cut?: number | undefined;
     }
   | {
       readonly kind: "truncate-outbox";
       readonly upTo: number;
-      /** The last cut that any acknowledging receiver has passed. This record belongs after it. */
+      /**
+       * The number of the last backup cut that any acknowledging partition has passed. This log
+       * record must come after that cut.
+       */
       readonly cut?: number | undefined;
     }
-  /** Makes the partition pass a cut, and does nothing else. */
+  /**
+   * Marks a backup cut (a consistent point across partitions) in this partition's log, and does
+   * nothing else.
+   */
   | { readonly kind: "mark-cut"; readonly cut: number }
   | {
       readonly kind: "attach-invocation";
@@ -194,7 +212,7 @@ export type Command =
   | InvocationOperation<"cancel-invocation">
   | InvocationOperation<"kill-invocation">
   | (InvocationOperation<"pause-invocation"> & {
-      /** A step is running, and its result still counts. */
+      /** A step is running, so the pause waits for that step's result. */
       readonly afterStep?: boolean | undefined;
     })
   | (InvocationOperation<"resume-invocation"> & {
@@ -211,15 +229,24 @@ export type Command =
       readonly input?: Uint8Array | undefined;
       /** Content type of the new input. */
       readonly inputType?: string | undefined;
-      /** The limit, cost and group of the new input. */
+      /** The flow-control limit, cost and call group, as computed from the new input. */
       readonly flow?: CallFlow | undefined;
-      /** Fail the new invocation at its start if the state differs from what the kept steps saw. */
+      /**
+       * Fail the new invocation at its start if the object's state differs from what the steps kept
+       * from the old journal saw.
+       */
       readonly checksState?: boolean | undefined;
-      /** The permits that the kept steps have acquired and not released. */
+      /**
+       * The flow-control permits that were acquired and not released in the steps kept from the old
+       * journal.
+       */
       readonly permits?: readonly Permit[] | undefined;
-      /** The calls that reopen the stream writers that the kept steps left open. */
+      /**
+       * Requests that reopen the stream writers that were left open in the steps kept from the old
+       * journal.
+       */
       readonly writers?: readonly StreamRequest[] | undefined;
-      /** Sets or replaces the result of one of the kept steps. */
+      /** A result from the operator for one of the steps kept from the old journal. */
       readonly given?: GivenResult | undefined;
     })
   | InvocationOperation<"purge-invocation">
@@ -231,7 +258,10 @@ export type Command =
   | {
       readonly kind: "patch-state";
       readonly mutation: StateMutation;
-      /** Id of the workflow's run. If that run does not exist, the promises are removed as well. */
+      /**
+       * The invocation id of the workflow's run. If set and that run does not exist, the workflow's
+       * promises are removed as well.
+       */
       readonly promisesOf?: InvocationId | undefined;
       readonly requestId: RequestId | undefined;
       readonly deduplicationId?: string | undefined;
@@ -248,22 +278,34 @@ export type Command =
       readonly ifOpen?: boolean | undefined;
     })
   | { readonly kind: "update-rules"; readonly rules: readonly PartitionRule[] }
-  /** A timed event of a limit is due. `idle` names meters that may have nothing left to count. */
+  /**
+   * A flow-control deadline is due. `idle` lists limit paths whose rate and budget counters may be
+   * empty, and so can be deleted.
+   */
   | {
       readonly kind: "wake-limits";
       readonly idle: readonly string[];
-      /** Invocations that request their tickets again, in case a coordinator has lost them. */
+      /**
+       * Invocations that repeat their requests to limits (their tickets), in case the coordinating
+       * partition has lost them.
+       */
       readonly claimants?: readonly InvocationId[] | undefined;
-      /** Tickets that are granted again, in case their invocations have lost them. */
+      /** Flow-control tickets whose grant is sent again, in case their invocations have lost it. */
       readonly granted?: readonly string[] | undefined;
     }
   | {
       readonly kind: "review-claims";
-      /** Invocations whose claims predate the current rules. */
+      /**
+       * Invocations whose flow-control state (`Claims`) predates the current rules, and must be
+       * checked against them.
+       */
       readonly reviewed: readonly InvocationId[];
-      /** Invocations of services that a paused cluster holds back, while others run. */
+      /**
+       * Invocations of services that are still paused, in a cluster that has resumed other
+       * services.
+       */
       readonly held: readonly InvocationId[];
-      /** The subset of `held` whose last grant no attempt has used. */
+      /** The invocations in `held` that were granted capacity but started no attempt with it. */
       readonly neverStarted: readonly InvocationId[];
     }
   | { readonly kind: "fire-schedules"; readonly turns: readonly ScheduleWakeUp[] }
@@ -272,7 +314,9 @@ export type Command =
       readonly next: NextDue | undefined;
       /** The revision that the command expects to replace: 0 for no schedule, undefined for any. */
       readonly expected: number | undefined;
-      /** The handler's current registration. Only records with `isStrict` have it. */
+      /**
+       * The current registration of the schedule's handler. Only commands with `isStrict` have it.
+       */
       readonly callee?: ResolvedCallee | undefined;
     })
   | (ScheduleOperation<"change-schedule"> & { readonly change: ScheduleChange })
@@ -316,7 +360,9 @@ export type ScheduleChange =
       readonly next: NextDue | undefined;
       /** Due times that have passed since the pause began. */
       readonly missed?: MissedTimes | undefined;
-      /** The handler's current registration. Only records with `isStrict` have it. */
+      /**
+       * The current registration of the schedule's handler. Only commands with `isStrict` have it.
+       */
       readonly callee?: ResolvedCallee | undefined;
     }
   | {
@@ -333,8 +379,8 @@ interface ScheduleOperation<Kind extends string> {
   readonly scheduleId: InvocationId;
   readonly requestId: RequestId | undefined;
   /**
-   * Apply the strict rules, under which no change loses or adds a call: a due time that has arrived
-   * still fires, and calls are counted. Records from before format 4 lack the flag, and must be
+   * If true, a change of the schedule neither loses nor adds a call: a due time that has arrived
+   * still fires, and calls are counted. Log records from before format 4 lack the flag, and must be
    * applied as they were then.
    */
   readonly isStrict?: boolean | undefined;

@@ -47,7 +47,7 @@ export interface InvocationEnding {
   readonly journal: JournalPosition;
   readonly pin: DeploymentPin | undefined;
   readonly result: InvocationResult;
-  /** The value for `wasCancelled` of the completed status. */
+  /** Whether the handler failed because it was cancelled. Copied into the completed status. */
   readonly wasCancelled?: boolean | undefined;
   /** Report to waiting clients that a limit or group refused the call. */
   readonly isRefused?: boolean | undefined;
@@ -73,7 +73,8 @@ export function complete(turn: Turn, reported: InvocationEnding): void {
 }
 
 /**
- * Ends a call that has waited in a group, and stores the result of the group's run as its result.
+ * Ends a call that has waited in a debounce, batch or singleton, and stores the result of the call
+ * that ran on its behalf.
  */
 export function completeWithShared(
   turn: Turn,
@@ -82,7 +83,7 @@ export function completeWithShared(
   result: InvocationResult,
 ): void {
   conclude(turn, endingWithoutRun(turn, id, status, { result, isRefused: false }));
-  // A restarted invocation holds the permits of its kept steps while it waits in its group.
+  // Even a call that never ran may hold permits: a restart takes them over from the old journal.
   if (status.metadata.hasClaims === true) releaseLimits(turn, id, status.metadata, "failure");
 }
 
@@ -117,7 +118,8 @@ export function completeRefused(
 ): void {
   const { metadata } = status;
   const { parts = [], isAwaited } = metadata.flow?.group ?? {};
-  // A refused batch is not retained: its calls keep the refusal, and are retried one by one.
+  // Do not retain a refused batch invocation: each call in the batch stores the refusal, and is
+  // retried separately.
   const isBatch = parts.length > 0 && hasWaitRule(turn.state);
   const completionMs = isBatch ? 0 : metadata.retention.completionMs;
   // A caller that receives the refusal retries. Drop the journal, so that a restart cannot run the
@@ -137,7 +139,8 @@ function keepUnstarted(
   const { result } = outcome;
   leaveQueue(turn, id, status);
   if (metadata.isExpiry === true) finishExpiry(turn, metadata, false);
-  // A refused call's id can be reused at once, so derive its events as for a call that never ran.
+  // A refused call's id can be reused immediately, so derive the ids of its outgoing events as for
+  // a call that never ran.
   conclude(turn, endingWithoutRun(turn, id, status, outcome), { id, status, result });
   if (metadata.hasClaims === true) releaseLimits(turn, id, metadata, "failure");
   if (holdsKey(status)) releaseLock(turn, instanceOf(metadata.target));
@@ -156,7 +159,8 @@ export function wasRefused({ metadata, runningAtMs, result }: CompletedStatus): 
 function conclude(turn: Turn, ending: InvocationEnding, announced: EndedInvocation = ending): void {
   const { id, status, result, isRefused } = ending;
   const { metadata, sinks } = status;
-  // Do this before callers get the result, since they may then open the next writer.
+  // Detach from the streams before callers get the result, since they may then open the next stream
+  // writer.
   if (metadata.streams !== undefined) leaveStreams(turn, { id, metadata });
   noteCompletion(turn, id, metadata, result);
   announceEnd(turn, announced);
@@ -166,7 +170,10 @@ function conclude(turn: Turn, ending: InvocationEnding, announced: EndedInvocati
   else forget(turn, ending);
 }
 
-/** Keeps the result and the journal for their retention, counted from the time of the turn. */
+/**
+ * Keeps the result and the journal for their retention periods, counted from the time of the
+ * current log record.
+ */
 export function retain(turn: Turn, ending: InvocationEnding): void {
   const { id, status, journal, pin, result, wasCancelled } = ending;
   const { metadata } = status;
@@ -203,8 +210,9 @@ function forget(turn: Turn, { id, status, journal, result }: InvocationEnding): 
 }
 
 /**
- * Ends an invocation that never ran. As in Restate, nothing is retained, unless the call has a
- * group. There a result is needed, or a repeat of a replaced call would replace the newer call.
+ * Ends an invocation that never ran. As in Restate, nothing is retained, unless the call belongs to
+ * a call group. There the result must be kept: otherwise a retry of a replaced call would in turn
+ * replace the newer call.
  */
 export function completeUnstarted(
   turn: Turn,
@@ -220,12 +228,14 @@ export function completeUnstarted(
     return;
   }
   if (metadata.isExpiry === true) finishExpiry(turn, metadata, false);
-  // A restarted invocation holds the stream writers of its kept steps while it waits.
+  // Even a call that never ran may hold stream writers: a restart takes them over from the old
+  // journal.
   if (metadata.streams !== undefined) leaveStreams(turn, { id, metadata });
   noteCompletion(turn, id, metadata, result);
   announceEnd(turn, { id, status, result });
   leaveQueue(turn, id, status);
-  // A restarted invocation also holds permits while it waits for its group or its key.
+  // A restart also takes over permits from the old journal, and holds them while it waits for its
+  // call group or its key.
   if (metadata.hasClaims === true) releaseLimits(turn, id, metadata, "failure");
   if (holdsKey(status)) {
     turn.state.invocations.delete(id, result);
@@ -279,7 +289,8 @@ export function purgeResult(turn: Turn, id: InvocationId, status: CompletedStatu
   const { metadata, completedAtMs, result } = status;
   if (status.journalLength > 0) deleteStoredJournal(turn, id, status);
   turn.state.invocations.delete(id);
-  // If the invocation ended longer ago, its callers have got the result or have already retried.
+  // Remember the result only if the invocation ended recently. Otherwise its callers have got the
+  // result or have already retried.
   const mayBeRepeated = completedAtMs + REPEATED_WITHIN_MS > turn.nowMs;
   if (mayBeRepeated) noteEnd(turn, id, { submission: metadata.submission, result });
   const { completionMs, journalMs } = metadata.retention;

@@ -126,6 +126,9 @@ export type JournalEvent =
   | {
       readonly kind: "suspended";
       readonly awaiting: Future;
-      /** The earlier races that the attempt reported. Only signed links read them. */
+      /**
+       * Completions and signals that the handler awaited earlier as part of a race. Only signed
+       * links read them.
+       */
       readonly earlierRaces?: Future | undefined;
     };

@@ -105,7 +105,7 @@ export function announcePause(
     const headers: Header[] =
       failure && rule.includesResult ? [[END_ERROR_HEADER, failure.message]] : [];
     const target = eventTargetOf(rule.destination, eventKeyOf(turn, id, metadata));
-    // Each pause gets a new event id, even if a restored cluster repeats it.
+    // Each pause gets a new event id, even if a restored cluster repeats the same pause.
     const identity = { target, id: uniqueIdOf(turn, target, id) };
     sendNotice(turn, rule, { id, metadata }, { ...identity, notice, headers, payload: NO_RESULT });
   }
@@ -216,7 +216,8 @@ function identify(
 ): Identity {
   const { metadata } = status;
   const target = eventTargetOf(destination, eventKeyOf(turn, id, metadata));
-  // An id can end more than once, when it is used again after its retention.
+  // Without lineages, generate a unique event id: an invocation id can be reused after its
+  // retention, and so end more than once.
   if (!keepsLineages(turn.state)) return { target, id: uniqueIdOf(turn, target, id) };
   const stableNotice = {
     ...notice,
@@ -227,8 +228,8 @@ function identify(
 }
 
 /**
- * Returns the key of an event, which is part of its id. If the key is a lineage, receivers get the
- * invocation id instead.
+ * Returns the ordering key of an event, which is part of the event's id: the object key, or else
+ * the invocation's id or lineage. Receivers see the invocation id instead of a lineage.
  */
 function eventKeyOf(turn: Turn, id: InvocationId, metadata: InvocationMetadata): string {
   return metadata.target.key ?? (keepsLineages(turn.state) ? stableNameOf(id, metadata) : id);

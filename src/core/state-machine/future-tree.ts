@@ -32,7 +32,10 @@ interface Node {
  */
 export class FutureTree {
   readonly #root: Node;
-  /** The number of short-circuiting nodes whose outcome only the SDK can determine. */
+  /**
+   * The number of tree nodes that a finished child may have settled early, where only the SDK can
+   * tell whether it did.
+   */
   #stops = 0;
   #size = 0;
   /** The leaves that wait for each notification. Built when the first notification arrives. */

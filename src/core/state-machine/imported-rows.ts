@@ -10,7 +10,7 @@ import type {
 
 export type ImportedRow = CopiedRow | WakingRow;
 
-/** The rows that can be read back and compared. */
+/** The imported rows that can be read back afterwards, to compare them with the source server. */
 export type CopiedRow =
   | (OfObject & { readonly kind: "state"; readonly value: Uint8Array })
   | (OfObject & { readonly kind: "promise"; readonly result: InvocationResult })

@@ -32,7 +32,10 @@ export interface LineageRule {
 
 export const LINEAGE_RULE: PartitionRule = { kind: "lineage" };
 
-/** The stored lineage of an invocation that its idempotency key or workflow key identifies. */
+/**
+ * A marker stored instead of a lineage, for an invocation whose id is derived from its idempotency
+ * key or workflow key.
+ */
 const BY_KEY = "key";
 const LINEAGE_BYTES = 16;
 const scratch = new Uint8Array(1024);
@@ -54,16 +57,17 @@ export function lineageOfRequest(turn: Turn, request: InvocationRequest): string
 /** Returns the effective lineage of an invocation, whether or not it has a stored one. */
 export function lineageOf(id: InvocationId, metadata: InvocationMetadata): string {
   const { lineage, restartedFrom, createdAtMs, retention } = metadata;
-  // A restart copies the metadata, but is a different invocation.
+  // A restart copies the stored lineage with the metadata, but is a different invocation, so it
+  // must not use that lineage.
   if (lineage === undefined || restartedFrom !== undefined) return acceptanceOf(id, metadata);
   if (lineage !== BY_KEY) return lineage;
-  // The id stays in use for its retention, so it is created at most once in a period of that
-  // length.
+  // The id cannot be reused during its retention, so the id plus the number of the retention period
+  // is unique.
   const { completionMs } = retention;
   return `${id}/${completionMs}#${Math.floor(createdAtMs / completionMs)}`;
 }
 
-/** The lineage of an invocation that ends in this record. */
+/** Returns the lineage of an invocation that ends in the current log record. */
 export function lineageAtEnd(
   turn: Turn,
   id: InvocationId,
@@ -73,7 +77,8 @@ export function lineageAtEnd(
   const isForgotten = kind === "scheduled" || kind === "inboxed";
   const acceptance = acceptanceOf(id, metadata);
   const lineage = isForgotten && needsRetention(metadata) ? acceptance : lineageOf(id, metadata);
-  // One record can accept and end the same id several times.
+  // One log record can accept and end the same invocation id several times, so add a sequence
+  // number.
   const mayRecur = lineage === acceptance && metadata.incarnation === turn.logIndex;
   return mayRecur ? `${lineage}/${turn.state.nextSequence()}` : lineage;
 }
@@ -111,8 +116,8 @@ export function withRecordLineage(
 }
 
 /**
- * Derives the lineage of a scheduled call. Returns undefined for a trigger, and if the schedule may
- * have made a call for this due time before.
+ * Derives the lineage (a name that survives a restore) of a scheduled call. Returns undefined for a
+ * manual trigger, and if the schedule may have made a call for this due time before.
  */
 export function lineageOfFiring(
   turn: Turn,
@@ -123,7 +128,8 @@ export function lineageOfFiring(
   if (cause === "trigger" || !keepsLineages(turn.state)) return undefined;
   const { completionMs } = retention;
   const isFirst = calledUpToMs !== undefined && dueMs > calledUpToMs;
-  // An earlier call for this due time would still be retained, and this call would join it.
+  // If the schedule had made an earlier call for this due time, it would still be retained, and
+  // this call would be deduplicated against it.
   const wouldJoin = turn.nowMs < dueMs + completionMs && !hasPurgedSince(turn, dueMs);
   if (!isFirst && !wouldJoin) return undefined;
   return hashOf(`${id}/${completionMs}/${dueMs}/${definition.name}`);
@@ -139,11 +145,12 @@ function hasPurgedSince({ state }: Turn, createdAtMs: number): boolean {
 }
 
 /**
- * Returns whether only the invocation's retention prevents another from getting the same lineage.
+ * Returns whether an invocation's lineage is unique only while the invocation is retained, because
+ * a later call could reuse its id.
  */
 function needsRetention({ lineage, invokedBy, restartedFrom }: InvocationMetadata): boolean {
   if (lineage === undefined || restartedFrom !== undefined) return false;
-  // Calls of schedules are stored as invoked by the ingress.
+  // This also covers the calls of schedules, whose stored caller is `ingress`.
   return lineage === BY_KEY || invokedBy.kind === "ingress";
 }
 

@@ -37,7 +37,7 @@ export interface ResultForSinks {
   readonly isRefused?: boolean | undefined;
 }
 
-/** Sends the result of an invocation to one sink. */
+/** Sends the result of an invocation to one waiting caller, or to a page of them. */
 export function answer(turn: Turn, sink: ResponseSink, from: ResultForSinks): void {
   if (sink.kind === "page") {
     const { invocationId: targetId, target, result } = from;

@@ -11,7 +11,10 @@ import {
 } from "./change-log.ts";
 import type { Turn } from "./turn.ts";
 
-/** A segment covers at most one in this many parts of the retention, by time and by bytes. */
+/**
+ * A segment of the change feed covers at most 1/`SEGMENTS` of the retention time and of the size
+ * limit.
+ */
 const SEGMENTS = 32;
 /** The overhead that is counted for each row, in addition to its names and contents. */
 const ROW_BYTES = 80;
@@ -112,7 +115,10 @@ function sizeOf(change: FeedChange): number {
   return ROW_BYTES + change.instance.length + name + value;
 }
 
-/** Mixes a value into a mark. For a given value, different marks give different results. */
+/**
+ * Mixes a value into the change feed's running checksum. For a given value, different checksums
+ * give different results.
+ */
 function mix(mark: number, value: number): number {
   const mixed = Math.imul(mark ^ value, 0x9e3779b1);
   return (mixed ^ (mixed >>> 15)) >>> 0;

@@ -16,7 +16,10 @@ export function readNotificationHead(body: Uint8Array): NotificationHead {
   };
 }
 
-/** Key of a signal: names stand for themselves, indexes are negated to differ from completions. */
+/**
+ * Returns the key of a signal in the notification index: its name, or its negated index, which
+ * cannot collide with a completion id.
+ */
 export function signalKey(signal: number | string): NotificationKey {
   return typeof signal === "number" ? -signal : signal;
 }

@@ -22,7 +22,10 @@ export type Notification =
       readonly type: number;
       readonly completionId: number;
       readonly result: NotificationResult;
-      /** The incarnation of the invocation that requested the result, or 0 if unknown. */
+      /**
+       * The log index at which the invocation that requested the result was accepted, or 0 if
+       * unknown. It tells apart invocations that reuse an id.
+       */
       readonly incarnation: number;
     }
   | { readonly kind: "signal"; readonly signal: SignalId; readonly result: NotificationResult };

@@ -12,7 +12,7 @@ import type { TicketMessage } from "./flow-control/tickets.ts";
 import type { GroupMessage } from "./groups/group-row.ts";
 import type { StreamMessage } from "./streams/handler-calls.ts";
 
-/** A sink that is a journal entry of another invocation. */
+/** A waiting caller that is another invocation, which receives the result in its journal. */
 export type InvocationSink = Extract<ResponseSink, { readonly kind: "invocation" }>;
 
 /**
@@ -25,7 +25,7 @@ export type OutboxMessage =
   | {
       readonly kind: "invoke";
       readonly request: InvocationRequest;
-      /** Undefined for one-way calls. */
+      /** The caller that waits for the result. Undefined for one-way calls. */
       readonly sink: InvocationSink | undefined;
     }
   | {
@@ -35,11 +35,14 @@ export type OutboxMessage =
       readonly notificationType: number;
       readonly result: NotificationResult;
       /**
-       * The incarnation of the receiver that requested the result. It is 0 in messages from
-       * versions that did not store it.
+       * The incarnation of the invocation that requested the result, so that a later invocation
+       * with the same id does not get it. It is 0 in messages from versions that did not store it.
        */
       readonly incarnation: number;
-      /** The sink's `runId`: the invocation whose result a call in a group gets. */
+      /**
+       * Set if the call waited in a call group (debounce, batch or singleton): the invocation whose
+       * result it gets.
+       */
       readonly runId?: InvocationId | undefined;
     }
   | {
@@ -56,17 +59,20 @@ export type OutboxMessage =
       /** If false, the target responds immediately, with void if it has not completed. */
       readonly blocking: boolean;
     }
-  /** A partition's message to itself: send the result of `targetId` to the sinks on a page. */
+  /**
+   * A partition's message to itself: send the result of `targetId` to a stored page of waiting
+   * callers.
+   */
   | {
       readonly kind: "answer-page";
       readonly targetId: InvocationId;
       readonly page: number;
       /**
-       * The target of the ended invocation. Undefined if only invocations wait, which do not need
-       * it.
+       * The service and handler of the ended invocation. Undefined if all waiting callers are
+       * invocations, which do not need them.
        */
       readonly target: InvocationTarget | undefined;
-      /** If undefined, the sinks are dropped without a response. */
+      /** The result to send. If undefined, the waiting callers are dropped without a response. */
       readonly result: InvocationResult | undefined;
     }
   /** A partition's message to itself: continue to kill an invocation with a long journal. */
@@ -85,7 +91,10 @@ export type OutboxMessage =
    * held the lock, and has ended.
    */
   | { readonly kind: "release-lock"; readonly targetId: InvocationId; readonly instance: string }
-  /** A partition's message to itself: start more waiters of limits, including `targetId`. */
+  /**
+   * A partition's message to itself: start more of the invocations that wait for a limit, including
+   * `targetId`.
+   */
   | { readonly kind: "start-waiters"; readonly targetId: InvocationId }
   | TicketMessage;
 

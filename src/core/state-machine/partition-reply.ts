@@ -16,7 +16,10 @@ export type PartitionReply =
       readonly result: InvocationResult;
       /** The expiry time of a stored result. Undefined if the request waited for the result. */
       readonly expiresAtMs: number | undefined;
-      /** A limit or group has refused the call, so the failure does not come from its handler. */
+      /**
+       * True if a flow-control limit or a call group has refused the call, so the failure does not
+       * come from its handler.
+       */
       readonly isRefused?: boolean | undefined;
     }
   | {
@@ -34,20 +37,27 @@ export type PartitionReply =
       /** The highest offset of the stream that this partition has accepted, if any. */
       readonly highestOffset: number | undefined;
       /**
-       * The partition has all its records below this offset. Undefined if the stream is new to it.
+       * The source offset from which to resume: the partition has all its ingested records below
+       * it. Undefined if the source stream is new to the partition.
        */
       readonly resumeOffset?: number | undefined;
-      /** The fingerprint stored with the stream's low watermark. */
+      /**
+       * A fingerprint of the last source record before the low watermark, by which the source
+       * recognises that record when reading resumes.
+       */
       readonly landmark?: string | undefined;
       /**
-       * The names of all known streams, for a batch of `ALL_STREAMS`. Nodes of format 4 leave it
-       * out.
+       * The names of all source streams that the partition has seen, if the batch requested them
+       * with `ALL_STREAMS`. Nodes of data format 4 omit them.
        */
       readonly streams?: readonly string[] | undefined;
     }
   /** Replies to `write-streams`, with an outcome for each write. */
   | { readonly kind: "streams-written"; readonly outcomes: readonly StreamOutcome[] }
-  /** Replies to `ingest` if the subscription was deleted or had a seek after the batch was made. */
+  /**
+   * The `ingest` batch is stale: its subscription was deleted, or moved to another offset, after
+   * the batch was made.
+   */
   | { readonly kind: "fenced" }
   /** Replies to `attach-invocation`, `get-invocation-output` and operations on an invocation. */
   | { readonly kind: "not-found" }
@@ -93,12 +103,14 @@ export type ScheduleRefusal =
   | "differs"
   | "gone"
   | "scope-required"
-  /** An earlier run has not ended, and the schedule skips overlapping times. */
+  /**
+   * An earlier call of the schedule is still running, and its policy is to skip overlapping calls.
+   */
   | "busy"
   | "handler-unknown"
-  /** A client would get 400 for the same call. */
+  /** The schedule's call is invalid: a client would get status 400 for the same call. */
   | "invalid-call"
-  /** The range contains no due time. */
+  /** The schedule is never due within the requested time range. */
   | "nothing-due"
   /** The operation is not available until "stet cluster finish-upgrade". */
   | "upgrade-unfinished";

@@ -24,7 +24,10 @@ export type NotificationKey = number | string;
 /** Whether a notification counts as success or failure when futures are resolved. */
 export type NotificationOutcome = "success" | "failure";
 
-/** The parts of a journal that a record needs: its notifications, and rarely a single entry. */
+/**
+ * The parts of a journal that applying a log record needs: its notifications, and rarely a single
+ * entry.
+ */
 export interface JournalIndex {
   /** The outcome of the first notification with each key. */
   readonly notifications: ReadonlyMap<NotificationKey, NotificationOutcome>;
@@ -66,7 +69,7 @@ export interface LimitWaiter {
 export interface PromiseStatus {
   readonly result: InvocationResult | undefined;
   readonly listeners: readonly PromiseListener[];
-  /** The sink page that holds the listeners which did not fit into this row. */
+  /** The number of the overflow page that holds the listeners which did not fit into this row. */
   readonly listenerPage: number | undefined;
 }
 
@@ -112,7 +115,10 @@ export interface EndedRequestTable {
 /** The status of each invocation. */
 export interface InvocationTable {
   get(id: InvocationId): InvocationStatus | undefined;
-  /** Announces that the record will read these rows, so that the store loads them with one read. */
+  /**
+   * Announces that the current log record will read these invocations, so that the store loads them
+   * with one read.
+   */
   expect(ids: readonly InvocationId[]): void;
   /** Declares that nothing has ever been stored under an id, which saves the store a read. */
   markFresh(id: InvocationId): void;
@@ -165,7 +171,10 @@ export interface ObjectTables {
   inboxHead(instance: string): QueuedInboxItem | undefined;
   addInboxItem(instance: string, sequence: number, item: InboxItem): void;
   removeInboxItem(instance: string, sequence: number): void;
-  /** Undefined unless a call of the object waits in a group. */
+  /**
+   * Returns the object's calls that wait in a call group (debounce, batch or singleton), or
+   * undefined if there are none.
+   */
   groupedCalls(instance: string): GroupedCalls | undefined;
   setGroupedCalls(instance: string, calls: GroupedCalls | undefined): void;
 
@@ -180,7 +189,10 @@ export interface ObjectTables {
    * only one row.
    */
   hasRows(instance: string): boolean;
-  /** Only objects that can expire have times, and only while they have state. */
+  /**
+   * Returns an object's expiry timestamps. Only objects that can expire have them, and only while
+   * they have state.
+   */
   times(instance: string): ObjectTimes | undefined;
   setTimes(instance: string, times: ObjectTimes | undefined): void;
   /** Hints that no call of the object is expected soon, so the store may evict it from memory. */
@@ -240,23 +252,31 @@ export interface ReplyTable {
 }
 
 /**
- * The slots of concurrency limits, and the invocations that wait in order of arrival: in paused
- * queues, and for limits while the format does not allow `flow-control`.
+ * Counts the used slots of concurrency limits, and stores first-in, first-out queues of waiting
+ * invocations. Invocations wait here if their queue is paused, or for a limit while the cluster's
+ * data format does not allow `flow-control`.
  */
 export interface FlowTables {
-  /** Returns how many invocations hold a slot of `scope`, `scope/l1` or `scope/l1/l2`. */
+  /**
+   * Returns how many invocations hold a concurrency slot of a limit path: `scope`, `scope/l1` or
+   * `scope/l1/l2`.
+   */
   slotsInUse(path: string): number;
   setSlotsInUse(path: string, count: number): void;
   /**
-   * Returns the counters of deferred calls' placeholders that belong to the counter `name`, one for
-   * each cost, in no particular order.
+   * Lists the sub-counters of the counter `name`, in no particular order. Each counts the
+   * placeholders (slots reserved for deferred calls) of one call cost.
    */
   costedPlaceholders(name: string): readonly string[];
-  /** The paths that have slots in use, in an order that differs between replicas. */
+  /**
+   * Returns the limit paths that have concurrency slots in use, in an order that differs between
+   * replicas.
+   */
   pathsInUse(): readonly string[];
   /**
-   * The first waiter, of one scope or of all, that has capacity on all its levels. Waiters that
-   * hold a key come first, and the rest follow in the order in which they became ready.
+   * Returns the first waiting invocation, of one scope or of all, that has a free slot at every
+   * prefix of its limit path. Invocations that hold an object's lock come first, and the rest
+   * follow in the order in which they became ready.
    *
    * @param hasCapacity tells whether a path has a free slot; it must depend only on this state
    */
@@ -304,6 +324,9 @@ export interface PartitionState {
   /** Returns the partition's rules, which flow control, events and lineages share. */
   rules(): readonly PartitionRule[];
   setRules(rules: readonly PartitionRule[]): void;
-  /** Notes the last log index before a cut, unless the partition has passed that or a later cut. */
+  /**
+   * Records the last log index before a backup cut (a consistent point across partitions), unless
+   * the partition has already passed that cut or a later one.
+   */
   passCut(number: number, index: number): void;
 }

@@ -35,23 +35,23 @@ export interface IngestBatch extends Producer {
   /** Increases with each seek of this stream alone. */
   readonly generation: number;
   /**
-   * In ascending order of offset. All earlier calls of the stream for this partition are in its
-   * log.
+   * The calls in ascending order of offset. All earlier calls from this source stream to this
+   * partition are already in the partition's log.
    */
   readonly calls: readonly NumberedCall[];
   /**
-   * The low watermark: the partition has all its calls of the stream below this offset, if it has
-   * any.
+   * The low watermark, if the batch sets one: the partition has all its calls from the source
+   * stream below this offset.
    */
   readonly floor?: number | undefined;
-  /** The fingerprint that belongs to `lowWatermark`; see `LowWatermark`. */
+  /** A fingerprint of the last source record before the low watermark; see `LowWatermark`. */
   readonly landmark?: string | undefined;
 }
 
 /** A batch with this stream name queries the names of all streams that the partition has seen. */
 export const ALL_STREAMS = "";
 
-/** All subscriptions, as the registry had them at an epoch. */
+/** A list of all subscriptions that existed in the registry at one epoch. */
 export interface ProducerList {
   readonly epoch: number;
   readonly producers: readonly Producer[];
@@ -86,19 +86,23 @@ export interface LowWatermark extends SourceStreamOffset {
 /** The highest offset of a stream that the partition has accepted. */
 export interface HighWatermark extends SourceStreamOffset {
   /**
-   * Empty except after a restore that merged partitions. The first range that contains a key
-   * applies.
+   * Key ranges whose accepted offset is below this watermark. Empty except after a restore that
+   * merged partitions. The first range that contains a key applies.
    */
   readonly behind: readonly LaggingKeyRange[];
 }
 
-/** Partition keys that came from a partition which had not reached the highest offset. */
+/**
+ * After a restore that merged partitions: the keys of a former partition that had accepted less of
+ * the source stream than the merged partition's highest offset.
+ */
 export interface LaggingKeyRange {
   /** The range of partition keys. Both ends are inclusive. */
   readonly start: bigint;
   readonly end: bigint;
   /**
-   * Calls for these keys are new from this offset on. It is 0 if that partition had accepted none.
+   * The first source offset whose calls are not duplicates for these keys. It is 0 if their former
+   * partition had accepted no call.
    */
   readonly nextOffset: number;
 }
@@ -114,7 +118,7 @@ export const PRODUCER_LIST_ROW = "";
 
 /** A partition's progress in the stream of a batch. */
 interface StreamProgress {
-  /** Undefined before the first call. */
+  /** The highest accepted offset of the source stream. Undefined before its first call. */
   readonly mark: HighWatermark | undefined;
   readonly floor: LowWatermark | undefined;
   /** The subscription's row for the batch's epoch. */
@@ -133,8 +137,9 @@ export function streamProgressOf(
 ): StreamProgress | undefined {
   const row = rows.get(batch.subscriptionId);
   const isKnown = row?.epoch === batch.epoch;
-  // A `ProducerList` gives each subscription a row, so a subscription without a row is valid only
-  // if it is newer than the list.
+  // Reject the batch if its subscription has a newer epoch, or was deleted. A subscription without
+  // a row was deleted unless it is newer than the last `ProducerList`, which gave every
+  // subscription a row.
   if (!isKnown && batch.epoch <= ((row ?? rows.get(PRODUCER_LIST_ROW))?.epoch ?? 0))
     return undefined;
   const present = isKnown ? row : { epoch: batch.epoch, streams: [], floors: [] };
@@ -197,7 +202,10 @@ export function lowWatermarkAfter(
   };
 }
 
-/** Replaces the mark of one stream in a list. Returns the list unchanged if `mark` is undefined. */
+/**
+ * Replaces the watermark of one source stream in a list. Returns the list unchanged if `mark` is
+ * undefined.
+ */
 export function withMark<Mark extends SourceStreamOffset>(
   marks: readonly Mark[],
   mark: Mark | undefined,

@@ -90,8 +90,8 @@ function keptOf({ state }: Turn, failure: Failure): Failure | undefined {
   const { code, message, metadata, stacktrace } = failure;
   const isShort = message.length <= FAILURE_LENGTH_MAX;
   if (isShort && metadata === undefined && stacktrace === undefined) return failure;
-  // A call that a limit refused in its group never ran. Keep a short refusal, so that a retry is
-  // not told that the call has run.
+  // A grouped call that a limit has refused never ran. Store a short version of the refusal, so
+  // that a retry does not get the reply that the call has run.
   const isRefusal = code === 429 && metadata?.[0]?.[0] === RETRY_AFTER && hasWaitRule(state);
   return isRefusal ? failureOf(code, "Too many calls wait for a limit: try again") : undefined;
 }

@@ -31,7 +31,8 @@ export function isResolved(
   if (latest === undefined || present?.notifications !== notifications) {
     return evaluate(future, notifications);
   }
-  // A record that was undone is being applied again, and the tree already has its notification.
+  // The cached tree already has this notification: the log record was undone, and is being applied
+  // again.
   if (notifications.size === present.count) return present.tree.isResolved;
   if (notifications.size !== present.count + 1) return evaluate(future, notifications);
   present.count++;

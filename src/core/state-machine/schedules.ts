@@ -58,8 +58,9 @@ export function putSchedule(
 }
 
 /**
- * Returns the callee without the data that was computed for one call. The handler's metadata may
- * change before a later record starts that call.
+ * Returns the schedule's target handler without the flow-control data that was computed for one due
+ * time. That data may be stale when a later log record starts the call, since the handler's
+ * metadata may change.
  */
 function lasting({ callee }: ScheduleStatus): ResolvedCallee | undefined {
   if (callee?.readForMs === undefined) return callee;
@@ -176,7 +177,8 @@ function start(
 }
 
 /**
- * Records that a call was made for a due time. Triggers do not count, since their ids are separate.
+ * Records that a call was made for a due time. Manually triggered calls do not count, since their
+ * invocation ids cannot collide with those of due times.
  */
 function noteDue(
   turn: Turn,
@@ -210,8 +212,8 @@ export function finishRun(
 }
 
 /**
- * Starts waiting due times. It stops at a time whose call the leader has yet to prepare; the
- * schedule then wakes immediately.
+ * Starts the calls for a schedule's queued due times. Stops at the first call that the leader has
+ * yet to prepare; the schedule's timer then fires immediately.
  */
 export function startWaiting(turn: Turn, id: InvocationId, status: ScheduleStatus): ScheduleStatus {
   let after = status;
@@ -326,6 +328,6 @@ export interface ScheduleWakeUp {
   readonly isStrict?: boolean | undefined;
   /** The revision of the definition that `callee` was read from. */
   readonly revision?: number | undefined;
-  /** The plan starts the first waiting due time, and does nothing else. */
+  /** True if this wake-up only starts the call for the first queued due time. */
   readonly startsWaiting?: boolean | undefined;
 }

@@ -6,20 +6,26 @@ import type { InvocationId, InvocationResult, ResponseSink } from "#core/model/i
 import { answer, type ResultForSinks, sendLater } from "./messages.ts";
 import type { Turn } from "./turn.ts";
 
-/** A sink that refers to a page of further sinks. */
+/** An entry in a list of waiting callers that refers to a stored page of further callers. */
 export type SinkPage = Extract<ResponseSink, { readonly kind: "page" }>;
 
-/** A sink that is an actual caller, not a page. */
+/**
+ * An entry in a list of waiting callers that is an actual caller, not a reference to a page of
+ * callers.
+ */
 export type DirectSink = Exclude<ResponseSink, SinkPage>;
 
-/** The most sinks in one row, and the most that one record answers. */
+/** The most waiting callers that one row stores, and that one log record responds to. */
 export const SINKS_MAX = 64;
-/** The most bytes of results that one record copies, unless it answers only one sink. */
+/**
+ * The most bytes of results that one log record sends to waiting callers, unless it responds to
+ * only one caller.
+ */
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * Adds a sink to a list. A full list moves to a page, and the new list starts with a reference to
- * it.
+ * Adds a waiting caller to a list. A full list is stored as a separate page, and the new list
+ * starts with a reference to that page.
  */
 export function addSink(
   turn: Turn,
@@ -51,7 +57,7 @@ export function answerAll(turn: Turn, sinks: readonly ResponseSink[], from: Resu
   }
 }
 
-/** Answers the sinks of a page, and removes the page. */
+/** Sends the result to the waiting callers of a stored page, and removes the page. */
 export function answerPage(turn: Turn, page: number, from: ResultForSinks): void {
   const sinks = turn.state.sinkPages.get(page);
   turn.state.sinkPages.delete(page);

@@ -16,8 +16,9 @@ const REQUEST_MS_MAX = 35_000;
 const RETRIES = { count: 14, firstMs: 50, maxMs: 2_000 };
 const REASON_CHARACTERS_MAX = 300;
 /**
- * Terminal statuses for `begin`: the writer has ended, or its stream is gone or full. A 401 is not
- * terminal, since it means that the address is another cluster's.
+ * The HTTP statuses after which `begin` must not be retried: the writer has ended, or its stream is
+ * gone or full. A 401 is not among them, since it means that the configured address is another
+ * cluster's.
  */
 const FINAL_FOR_BEGIN = [403, 404, 409, 413];
 /** Terminal statuses for an append: a message is invalid or too large. */
@@ -52,8 +53,8 @@ export class DraftWriter {
   }
 
   /**
-   * Begins a draft and returns its id. It does not retry: no work is lost yet, so the step's own
-   * retry is enough.
+   * Begins a draft and returns its id. It does not retry a failed request: the step has done no
+   * work yet, so retrying the whole step costs nothing.
    */
   async begin(path: string): Promise<string> {
     const answer = await this.#post(path, "{}");
@@ -112,7 +113,8 @@ export class DraftWriter {
     }
     const answer = await this.#deliver(`[${batch.join(",")}]`);
     if (answer.status === 413 && batch.length > 1) {
-      // `streams.max-append-size` may be below the size of a batch.
+      // Send smaller batches, since the server's `streams.max-append-size` may be below the batch
+      // size.
       this.#batchBytesMax = bytes / 2;
       return;
     }

@@ -107,8 +107,8 @@ export async function ingest(options: IngestOptions): Promise<void> {
 interface Sent {
   readonly offset: number;
   /**
-   * Undefined if the client itself has refused the record. It then only waits for the earlier
-   * records.
+   * The encoded record. Undefined if the client itself has refused the record; this entry then only
+   * waits until the earlier records are confirmed.
    */
   message: Buffer | undefined;
 }

@@ -70,7 +70,10 @@ export interface Draft<Message> {
 }
 
 export interface StreamedStepOptions extends StepRetries {
-  /** Extra members for each reset message, such as `{ type: "reset-step" }` for the AI SDK. */
+  /**
+   * Extra JSON members for the reset messages that retract a failed run's output, such as `{ type:
+   * "reset-step" }` for the AI SDK.
+   */
   readonly reset?: Readonly<Record<string, unknown>>;
   /** Keeps the messages of the step's last run if the step is cancelled or fails terminally. */
   readonly keep?: boolean;

@@ -100,8 +100,8 @@ async function runStep<Message, T>(
   const { context, call, name } = step;
   const { begin } = await call<{ begin: string }>("open", { reset, keep }).catch(
     async (error: Error) => {
-      // A cancelled call still opens its writer. After a refusal, any open writer is not this
-      // step's.
+      // A cancelled `open` call still opens the stream's writer, so abandon that writer. Do not do
+      // so after a refusal, when any open writer is not this step's.
       if (isCancelled(error)) await call("abandon");
       throw error;
     },
@@ -130,9 +130,9 @@ async function runStep<Message, T>(
 }
 
 /**
- * Waits until the stream has processed the opening of the writer. A restart from a prefix reopens
- * its writer, and runs the step without waiting for that. The stream responds to any later call
- * only afterwards.
+ * Waits until the stream has opened this step's writer, by sending a dummy read that the stream
+ * answers only afterwards. An invocation that is restarted from a journal prefix reopens its
+ * writer, but runs the step without waiting for that.
  */
 async function untilWriterIsKnown(call: Call): Promise<void> {
   await call("read", { offset: NO_OFFSET }).catch((error: Error) => {
@@ -154,7 +154,8 @@ async function writeDraft<Message, T>(
   try {
     draft = await writer.begin(begin);
     const result = await action(writer);
-    // This also throws if the action has swallowed an abort and returned a partial result.
+    // `flush` also throws after an abort, in case the action has caught the abort and returned a
+    // partial result.
     await writer.flush();
     return { result, draft, messages: writer.count };
   } catch (error) {

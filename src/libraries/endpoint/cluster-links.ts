@@ -36,15 +36,19 @@ interface Member extends KnownNode {
 const RECONCILE_MS = 1_000;
 /** The user is warned about a node that has not been reached for this long. */
 const WARN_AFTER_MS = 10_000;
-/** The longer warning delay for a node that is starting, or while quick searches remain. */
+/**
+ * The delay before warning about an unreached node that may yet be found: it has advertised no
+ * address so far, or attempts through a load balancer are not yet backing off.
+ */
 const WARN_AFTER_MS_LONG = 60_000;
 /**
  * The delay before searching for a node, since a newly started node soon advertises its address.
  */
 const SEARCH_AFTER_MS = 2_000;
 /**
- * The number of searches without backoff, for each node of the cluster. A random load balancer
- * misses a given node that often in less than one case of 3,000.
+ * Extra connections to try without backoff, per node of the cluster, to reach a missing node
+ * through a load balancer. A random balancer misses the node in all of them less than once in 3,000
+ * cases.
  */
 const QUICK_SEARCHES_PER_NODE = 8;
 const SEARCH_BACKOFF = { firstMs: 500, maxMs: 60_000 };
@@ -213,7 +217,8 @@ export class ClusterLinks {
         continue;
       }
       const isLost = link.known === undefined && (purpose === "search" || !addresses.has(ingress));
-      // If two links reach the same node, close the link that a search has found.
+      // If two links reach the same node, prefer to close the link that was opened through a load
+      // balancer in search of a node.
       const others = this.#reached(
         (each) => each === held || (purpose === "told" && each.purpose === "search"),
       );

@@ -26,7 +26,10 @@ import {
 export interface RegistrarOptions extends AdminOptions {
   readonly name: string;
   readonly isForced: boolean;
-  /** The gradual release that a new name starts, in the format of the admin API. */
+  /**
+   * The settings of the gradual release to start if the deployment's name is new, in the format of
+   * the admin API.
+   */
   readonly release: object | undefined;
   readonly isBreakingAllowed: boolean;
   readonly print: (line: string) => void;
@@ -39,8 +42,8 @@ type Handlers = Pick<LocalHandlers, "areAvailable" | "served" | "onChange">;
 /** The delay before a registration is retried. */
 const RETRY_MS = 2_000;
 /**
- * The most registration attempts while other processes with this name respond instead of this
- * process.
+ * The most registration attempts while the node's discovery reaches other processes with the same
+ * deployment name instead of this process.
  */
 const OTHERS_MAX = 20;
 const OTHERS_DIFFER: AdminFailure = {
@@ -49,9 +52,9 @@ const OTHERS_DIFFER: AdminFailure = {
 };
 
 /**
- * Registers the deployment, and registers it again when its handlers change. A supervisor restarts
- * a process with the same options, so the options apply only to a new name. For a known name, its
- * role in the registry decides what happens.
+ * Registers the deployment, and registers it again when its handlers change. The command's options
+ * apply only to a new deployment name, since a supervisor restarts a process with the same options.
+ * For a registered name, the deployment's role in gradual releases decides what happens.
  */
 export class ConnectRegistrar {
   readonly #options: RegistrarOptions;
@@ -73,9 +76,9 @@ export class ConnectRegistrar {
   }
 
   /**
-   * Resolves with a reason if this name cannot be used for a canary. A canary checks before it
-   * dials in, since under the old side's name it would get that side's calls as soon as it
-   * connected.
+   * Resolves with a reason if this deployment name cannot be used for a canary. A canary checks
+   * before it connects, since under the old version's name it would immediately get that version's
+   * calls.
    */
   async checkName(): Promise<string | undefined> {
     const role = await this.#retry(() => findRole(this.#target, this.#handlers.served));
@@ -92,7 +95,8 @@ export class ConnectRegistrar {
     if (signal.aborted) return undefined;
     if (failure?.kind === "refused") return failure.reason;
     if (failure !== undefined) {
-      // Handlers behind a firewall may be able to reach only the ingress.
+      // Only warn if the admin API is unreachable, since handlers behind a firewall may be able to
+      // reach only the ingress.
       warn(
         `The admin API at ${admin} does not answer (${failure.reason}): say where it is with ` +
           `--admin, or register dial-in://${name} there, unless it is registered already`,
@@ -170,7 +174,11 @@ export class ConnectRegistrar {
     return await this.#completeFirst(result);
   }
 
-  /** Completes a first registration without a share, so that it matches the local handlers. */
+  /**
+   * Completes a first registration that starts no gradual release: registers again if the local
+   * handlers differ from the registered ones, or refuses if the name already had handlers that are
+   * missing here.
+   */
   async #completeFirst(result: SuccessfulRegistration): Promise<AdminFailure | undefined> {
     const { name, print, warn } = this.#options;
     const { missing, added } = compareHandlers(result.services, this.#handlers.served);
@@ -205,7 +213,8 @@ export class ConnectRegistrar {
     if (isNew) print(`Registered ${listServices(services)}`);
     for (const note of release.notes) warn(note);
     const isRunning = release.state === "running";
-    // Until the promotion, the metadata of the old side is in force.
+    // Do not print the metadata's effects yet: the old version's metadata applies until the canary
+    // is promoted.
     printMetadataEffects(services, { print: isRunning ? () => {} : print, warn });
     if (isRunning) this.#rejoin({ kind: "canary", release, services });
     else print(`No other deployment has the services of "${name}", so it takes all new calls`);
@@ -231,7 +240,8 @@ export class ConnectRegistrar {
       if (served === this.#settled) break;
       const result = await this.#registerOwn();
       if (signal.aborted) break;
-      // The process started with different handlers, and now serves the registered handlers again.
+      // During a gradual release, the local handlers first differed from the registered ones, and
+      // match them again. That needs no report.
       const isBack =
         this.#settled === undefined && isSide(result) && !this.#differs(result.services);
       if (!isBack) this.#reportChange(result);

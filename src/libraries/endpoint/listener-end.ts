@@ -1,8 +1,8 @@
 import { connect } from "node:net";
 
 /**
- * The minimum time until the callback, so that a server that closes idle connections is not polled
- * in a tight loop.
+ * The minimum time before `onEnd` is called, so that a server that closes idle connections is not
+ * polled in a tight loop.
  */
 const SILENCE_MS_MIN = 1_000;
 

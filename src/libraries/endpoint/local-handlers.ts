@@ -106,8 +106,8 @@ export class LocalHandlers {
       this.#set(true, parsed?.ok === true ? listHandlers(parsed.manifest) : undefined);
     } catch (error) {
       const { code, message, retrySafe } = error as Problem;
-      // A slow server still counts as available. After a protocol error, a different server has the
-      // port.
+      // Handlers that were available stay so after a timeout. A protocol error makes them
+      // unavailable, since it means that a different server has the port.
       const isOther = code === "CONNECT_FAILED" || code === "PROTOCOL_ERROR";
       const isAway = retrySafe === true || isOther || !this.#areAvailable;
       if (isAway) this.#set(false, this.#served, message);

@@ -59,8 +59,8 @@ export class LocalRequest {
   }
 
   /**
-   * Declines the request by ending the response without a head. The node then tries another
-   * process.
+   * Declines the request by ending the response without a status or headers. The node then tries
+   * another process.
    */
   #decline(): void {
     this.#response.end();

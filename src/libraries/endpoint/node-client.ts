@@ -7,7 +7,8 @@ import type { NodeRoute } from "./node-route.ts";
 export const RECONNECT_BACKOFF = { firstMs: 100, maxMs: 5_000 };
 
 /**
- * Trusts the same authorities as the rest of the process, and ignores the gRPC library's variables.
+ * Creates TLS credentials that trust the same certificate authorities as the rest of the process,
+ * and ignore the gRPC library's environment variables.
  */
 function createTlsCredentials(): ChannelCredentials {
   return credentials.createFromSecureContext(createSecureContext());

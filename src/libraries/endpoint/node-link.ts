@@ -19,7 +19,10 @@ import { ResponseSender } from "./response-sender.ts";
 const PATH = "/stet.deployment.v1.DialIn/Follow";
 /** A server that accepts the connection and sends nothing for this long is not a working node. */
 const FIRST_ANSWER_MS = 10_000;
-/** The timeout between updates. Nodes send an update at least every 20 seconds. */
+/**
+ * The link times out if no update of the member list arrives for this long. Nodes send one at least
+ * every 20 seconds.
+ */
 const SILENCE_MS = 50_000;
 
 /** Identifies this process. Nodes balance requests among the processes that have the same name. */

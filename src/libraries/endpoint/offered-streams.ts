@@ -6,7 +6,7 @@ import { type DialInPart, partMessage } from "#runtime/invoker/index";
 
 export type DialInStream = ClientDuplexStream<DialInPart, DialInPart>;
 
-/** Consumes the parts that arrive on a stream. */
+/** Consumes the parts of a node's request that arrive on a gRPC stream. */
 export interface StreamConsumer {
   take(part: DialInPart): void;
   /** Called when the stream has ended. */
@@ -206,7 +206,8 @@ export class OfferedStreams {
   }
 
   /**
-   * Doubles the reserve, since requests have to wait for the round trip that opens a new stream.
+   * Doubles the target number of idle streams after they have run out, since requests then wait for
+   * the round trip that opens a new stream.
    */
   #noteShortage(): void {
     const now = performance.now();
@@ -251,7 +252,7 @@ export class OfferedStreams {
   }
 }
 
-/** Returns whether a part is the node's echo of a heartbeat. */
+/** Returns whether a stream message is empty, which makes it the node's echo of a heartbeat. */
 function isEmpty({ head, data, isEnd }: DialInPart): boolean {
   return head === undefined && data === undefined && isEnd === undefined;
 }

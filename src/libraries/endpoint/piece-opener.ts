@@ -7,7 +7,10 @@ import { createClient } from "./node-client.ts";
 import type { NodeRoute } from "./node-route.ts";
 import type { DialInStream } from "./offered-streams.ts";
 
-/** A request that carries one piece of a response, and that the stream's node has accepted. */
+/**
+ * An extra gRPC request that carries one piece of a long response. The node that awaits the
+ * response has accepted it.
+ */
 export interface OpenPiece {
   readonly number: number;
   readonly request: DialInStream;
@@ -16,11 +19,15 @@ export interface OpenPiece {
 }
 
 const PATH = "/stet.deployment.v1.DialIn/Continue";
-/** Load balancers route some requests, or whole connections, to a node other than the stream's. */
+/**
+ * The most attempts to reach the node that awaits a response. Load balancers route some requests,
+ * or whole connections, to other nodes.
+ */
 const TRIES_MAX = 20;
 const TRIES_PER_CONNECTION = 4;
 /**
- * A proxy may have no capacity for a request. After two such timeouts, the stream is used instead.
+ * The timeout for opening an extra request, for which a proxy may have no capacity. After two
+ * timeouts, the response continues on its original stream.
  */
 const TRY_MS_MAX = 5_000;
 const TRYING_MS_MAX = 10_000;
@@ -44,7 +51,8 @@ export class PieceOpener {
   }
 
   /**
-   * Opens a piece. Resolves with `undefined` if no try reaches the stream's node.
+   * Opens a request for the next piece of a response. Resolves with `undefined` if no attempt
+   * reaches the node that awaits the response.
    *
    * @param signal cancels the request, even after it has opened
    */

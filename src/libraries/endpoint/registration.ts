@@ -18,7 +18,7 @@ export interface SuccessfulRegistration {
   readonly kind: "registered";
   readonly isNew: boolean;
   readonly services: readonly RegisteredServiceInfo[];
-  /** The gradual release, if the deployment was registered with a share. */
+  /** The gradual release, if the deployment was registered with a share of the traffic. */
   readonly release?: ReleaseReply | undefined;
 }
 

@@ -8,28 +8,35 @@ import { type AdminFailure, requestAdmin } from "./admin-request.ts";
 import type { ServedHandlers } from "./local-handlers.ts";
 import { type RegisteredServiceInfo, type RegistrationOptions, register } from "./registration.ts";
 
-/** One side of a running release, with its registered services. */
+/** The canary or the old version in a running gradual release, with its registered services. */
 interface Side {
   readonly release: ReleaseReply;
   readonly services: readonly RegisteredServiceInfo[];
 }
 
-/** A role in which the process serves requests, but must not change the registration. */
+/**
+ * A deployment's role in a gradual release in which the process serves requests, but must not
+ * change the registration.
+ */
 export type FixedRole =
   | ({ readonly kind: "canary" } & Side)
   | ({ readonly kind: "old-side"; readonly wasPromoted: boolean } & Side)
   /** The deployment's release has ended without a promotion. */
   | { readonly kind: "rolled-back" }
   /**
-   * The deployment was a side of a promoted release, and another deployment now has its services.
+   * The deployment took part in a gradual release that was promoted, and another deployment now has
+   * its services.
    */
   | { readonly kind: "replaced"; readonly wasPromoted: boolean; readonly by: string };
 
 export type ReleaseRole =
   | FixedRole
-  /** `running` lists the running releases of the deployment's services. */
+  /**
+   * The deployment is not registered. `running` lists the gradual releases in progress for its
+   * services.
+   */
   | { readonly kind: "unregistered"; readonly running: readonly ReleaseReply[] }
-  /** `plain` means that the deployment was registered without a share. */
+  /** The deployment was promoted in a gradual release, or was registered without one (`plain`). */
   | { readonly kind: "promoted" | "plain"; readonly services: readonly RegisteredServiceInfo[] };
 
 /** Marks a deployment that began as a canary, since the nodes do not keep old releases. */
@@ -38,7 +45,7 @@ export const CANARY_METADATA = { started_as: "canary" } as const;
 const NOT_FOUND = 404;
 
 export interface RoleOptions extends RegistrationOptions {
-  /** Whether the process was started with a share. */
+  /** Whether the process was started with a share of the traffic, for a gradual release. */
   readonly isGradual: boolean;
 }
 
@@ -46,7 +53,8 @@ export async function findRole(
   options: RoleOptions,
   served: ServedHandlers | undefined,
 ): Promise<ReleaseRole | AdminFailure> {
-  // This request comes first, because it makes the node read the latest registry.
+  // Read the releases before the deployments, because that request makes the node fetch the latest
+  // registry.
   const releases = await readReleases(options);
   if ("kind" in releases) return releases;
   const path = "/deployments";
@@ -66,7 +74,8 @@ export async function findRole(
     const hasFailed = state === "rolled-back" || state === "superseded";
     return hasFailed ? { kind: "rolled-back" } : { kind: "unregistered", running };
   }
-  // The node refuses this dry run after a rollback, even if it no longer lists the release.
+  // Detect a rollback with a dry-run registration. The node refuses it after a rollback, even if it
+  // no longer lists the release.
   const known = await register(options, false, { dry_run: true, release: {} });
   if (known.kind === "refused" && known.code === "RELEASE_ENDED") return { kind: "rolled-back" };
   if (known.kind !== "registered") return known;
@@ -100,7 +109,8 @@ async function readReleases(options: RoleOptions): Promise<readonly ReleaseReply
   const answer = await requestAdmin<ReleaseList>(options, { path, list: "releases" });
   if (answer.kind === "answered") return answer.body.releases;
   if (answer.kind !== "refused" || answer.status !== NOT_FOUND) return answer;
-  // Nodes older than gradual releases lack this route, and would ignore a share.
+  // Status 404 means that the node predates gradual releases, and would ignore a canary's share of
+  // the traffic.
   const reason = "It knows no gradual releases. Check --admin, or upgrade the nodes";
   return options.isGradual ? { kind: "refused", reason } : [];
 }

@@ -5,11 +5,14 @@ import type { OpenPiece } from "./piece-opener.ts";
 
 /** The bytes of framing that are added to the length of each part. */
 const FRAME_BYTES = 16;
-/** The most bytes to buffer while the next piece opens, before backpressure pauses the handlers. */
+/**
+ * The most bytes of a response to buffer while the request for its next piece opens, before
+ * backpressure pauses the handlers.
+ */
 const WAITING_BYTES_MAX = 256 * 1024;
 /**
- * A piece ends after this long, since the node does not echo the stream's heartbeats while it is
- * open.
+ * The longest time that the request for one piece of a response stays open, since the node does not
+ * echo the main stream's heartbeats meanwhile.
  */
 const PIECE_MS_MAX = 5_000;
 
@@ -31,8 +34,8 @@ export class ResponseSender {
   #takesPieces = false;
   #pieceEnd: NodeJS.Timeout | undefined;
   /**
-   * Resolves when the node has read the last piece. The node must not have to buffer several
-   * pieces.
+   * Resolves when the node has read the previous piece of the response. The next piece waits for
+   * that, so that the node never buffers several.
    */
   #isRead: Promise<void> | undefined;
   #isOpening = false;
@@ -95,7 +98,7 @@ export class ResponseSender {
     return false;
   }
 
-  /** Opens pieces until all buffered data is sent. */
+  /** Sends all buffered data of the response, opening a new request for each piece. */
   async #sendBuffered(): Promise<void> {
     const { signal } = this.#over;
     this.#isOpening = true;

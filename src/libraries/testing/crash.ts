@@ -8,31 +8,32 @@ import { ResponseGate } from "./response-gate.ts";
 export interface CrashPoint {
   readonly text: string;
   /**
-   * The occurrence of this text, from 1. A global position would vary, since handlers run
-   * concurrently.
+   * Which of the messages with this description to lose, counted from 1. A position among all
+   * messages would vary, since handlers run concurrently.
    */
   readonly count: number;
   /**
-   * The number of requests that the test had sent by then. `afterMs` is the time since the last
-   * one.
+   * The number of requests that the test had sent before the handler's message. `afterMs` is the
+   * time from the last request to the message.
    */
   readonly requests: number;
   readonly afterMs: number;
 }
 
 /**
- * Responses are held for twice the message's original delay, plus this margin. The time is counted
- * in ticks, so a stalled process does not use it up.
+ * A margin for the timeout after which held responses are released. The timeout is twice
+ * `CrashPoint.afterMs` plus this, counted in timer ticks so that a stalled process does not use it
+ * up.
  */
 const SPARE_MS = 1_000;
 const TICK_MS = 20;
 
 /**
- * Injects one interruption into one run of a scenario.
+ * Interrupts a handler once during one run of a test scenario.
  *
- * A test that polls a mock could see the first of two charges, and pass before the second. So the
- * response to the request that leads to the interruption is held until the retried handler has
- * passed that point again.
+ * The test must not finish before the interrupted step has run again, or it could miss a duplicate
+ * side effect, such as a second charge. So the response to the test's request that leads to the
+ * interruption is held until the retried handler has passed that point again.
  */
 export class Crash {
   readonly gate = new ResponseGate((count) => this.#onRequest(count));
@@ -43,8 +44,8 @@ export class Crash {
   #timer: NodeJS.Timeout | undefined;
 
   /**
-   * @param inVain the numbers of requests whose responses must not be held: that timed out in an
-   *   earlier run, since the handler waits for the test
+   * @param inVain the sequence numbers of the test's requests whose responses must not be held.
+   *   Holding them timed out in an earlier run, since the handler waits for the test
    */
   constructor(point: CrashPoint, inVain: Set<number>) {
     this.#point = point;
@@ -56,13 +57,14 @@ export class Crash {
     const isSame = isStep && text === this.#point.text;
     if (isSame && ++this.#count === count) return "is-lost";
     if (this.#count > count) this.#isOver = true;
-    // A handler that fails after the interruption may never pass that point again.
+    // Also release the held responses if the handler fails after the interruption, since it may
+    // never reach the crash point again.
     if (this.#isOver || (failure !== undefined && this.#count === count)) this.release();
     return "arrives";
   }
 
   /**
-   * Checks that the scenario has seen the repeated step. Call it after the scenario has passed.
+   * Checks that a passed test scenario did not end before the interrupted step ran again.
    *
    * @throws Error if the scenario could not be kept waiting, and ended before the step ran again
    */

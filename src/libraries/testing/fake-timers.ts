@@ -12,7 +12,8 @@ export function refuseFakeTimers(copies: readonly SdkCopy[]): void {
     Object.entries({ setTimeout, setImmediate, queueMicrotask, nextTick: process.nextTick }),
   );
   const faked = [...needed].filter(([, each]) => isFake(each)).map(([name]) => name);
-  // An SDK that was loaded with `require` looks up this timer each time that a handler waits.
+  // An SDK that was loaded with `require` looks up the global `setImmediate` each time that a
+  // handler waits, so a fake would block it.
   const isSdkStopped =
     copies.some(({ isRequired }) => isRequired) && isFake(globalThis.setImmediate);
   if (isSdkStopped && !faked.includes("setImmediate")) faked.push("setImmediate");

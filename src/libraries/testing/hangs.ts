@@ -10,9 +10,9 @@ import { hasPendingWork } from "./stay-awake.ts";
 /** The real time after which a silent handler counts as slow, and may be hanging. */
 export const SLOW_MS = 2_000;
 /**
- * Handlers must be silent for this time and this many polls before they are asked to suspend if
- * they only wait. A handler that is asked as it enters a step can no longer be notified of that
- * step's timeout.
+ * The milliseconds and polls for which all handlers must be silent before the waiting ones are
+ * asked to suspend. Asking earlier could hit a handler that is entering a step, which would then
+ * miss that step's timeout.
  */
 const ASK_AFTER = { ms: 3, looks: 5 };
 /** The most callers up the chain that are searched for a timeout. */
@@ -64,8 +64,8 @@ export class HangDetector {
   }
 
   /**
-   * Returns the running invocation that has been silent for longest without hanging. When all are
-   * silent, asks those that only wait to suspend.
+   * Returns the running invocation that has sent no message for the longest time, but does not
+   * count as hanging. When all handlers are silent, asks those that are merely waiting to suspend.
    *
    * @param elapsedMs the real time since the last poll
    */
@@ -95,8 +95,8 @@ export class HangDetector {
   #hangs(attempt: TrackedAttempt, silence: Silence): boolean | undefined {
     const { silentMs, hasTimeout, isStuck } = silence;
     if (silentMs <= (this.afterMs ?? SLOW_MS)) return false;
-    // An attempt in the phase `ready` waits for a slot or an abandoned handler, and only time frees
-    // those.
+    // An attempt in the phase `ready` counts as hanging: it waits for a slot or for an abandoned
+    // handler to end, which takes advancing the clock.
     if (this.afterMs !== undefined || attempt.status().phase === "ready") return true;
     return hasTimeout === false ? false : isStuck;
   }

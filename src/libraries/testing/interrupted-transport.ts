@@ -26,8 +26,8 @@ export interface TransportHooks {
 
 const HEADER_BYTES = 8;
 /**
- * A larger message is streamed through unread, since the server accepts or rejects it by its
- * header.
+ * The largest message that is parsed. A larger one is forwarded unparsed, since the server accepts
+ * or rejects it by its header.
  */
 const READ_BYTES_MAX = 32 * 1024 * 1024;
 const LATE_MS = 20;

@@ -3,8 +3,8 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 
 const GATE = Symbol("answer gate");
 /**
- * Matches the requests with which a step writes its draft. They are never held, since the step
- * needs the responses to get past the interruption.
+ * Matches the HTTP requests with which a step writes to a stream. Their responses are never held
+ * back, since the retried step needs them to finish.
  */
 const STEP_REQUEST = /^POST \/stet\.streams\/\S*[?&]token=/;
 const LINE_BYTES_MAX = 2_048;

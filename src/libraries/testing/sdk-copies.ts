@@ -56,8 +56,8 @@ export async function findClients(copies: readonly SdkCopy[]): Promise<typeof Cl
     .flatMap(foldersAbove)
     .map((above) => join(above, "node_modules", CLIENTS))
     .find((each) => manifestOf(each) !== undefined);
-  // Finding none is no error: `stet test-server` is a script that can import nothing and needs no
-  // clients.
+  // A missing clients package is no error: `stet test-server` is a script that can import nothing
+  // and needs no clients.
   return folder === undefined ? own() : importFrom<typeof Clients>(folder, ".").catch(own);
 }
 
@@ -100,8 +100,8 @@ function handlersOf(definition: object): readonly object[] {
 }
 
 /**
- * Returns the SDK's file that has wrapped a service's handlers. No API exposes it, so this calls a
- * method of the wrapper on a stub, which reads its caller from the stack trace.
+ * Returns the path of the SDK file that has wrapped a service's handlers. No API exposes the path,
+ * so this makes the wrapper call a stub, and reads the stub's caller from the stack trace.
  */
 function findMaker(service: Service): string | undefined {
   const wrapper = handlersOf(service)

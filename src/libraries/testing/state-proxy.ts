@@ -14,7 +14,10 @@ const TRIES_MAX = 20;
 
 /** Identifies an object's state, and the server that has it. */
 export interface StateOptions {
-  /** Returns the scanner of the current node, which changes with a restart. */
+  /**
+   * Returns the reader of the node's partition data. It is a function because a restart replaces
+   * the node.
+   */
   readonly scanner: () => PartitionScanner;
   readonly adminUrl: string;
   readonly service: string;

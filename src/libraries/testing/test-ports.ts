@@ -29,7 +29,7 @@ export class TestPorts implements NodePorts {
   }
 
   use(): void {
-    // No other node connects.
+    // There is nothing to set up, since no other node connects to a test server.
   }
 
   async serveAdmin(admin: Admin): Promise<string> {

@@ -8,7 +8,10 @@ interface Pending {
 
 /** The longest delay that `setTimeout` supports. Longer timers are armed again. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
-/** Both clocks count whole milliseconds, so that a jump to a given time reaches it on both. */
+/**
+ * The origin of the monotonic clock, rounded so that it and the wall clock both count whole
+ * milliseconds. A jump to a given time then reaches that time on both.
+ */
 const ORIGIN_MS = Math.floor(performance.timeOrigin);
 
 /**
@@ -36,7 +39,10 @@ export class TestTime implements Clock, Scheduler {
     return ORIGIN_MS + this.monotonicMs();
   }
 
-  /** Converts a monotonic time to the first value of `nowMs` at which it has been reached. */
+  /**
+   * Converts a monotonic time to wall-clock time, rounded up to the first `nowMs` at which it has
+   * been reached.
+   */
   momentOf(monotonicMs: number): number {
     return ORIGIN_MS + Math.ceil(monotonicMs);
   }

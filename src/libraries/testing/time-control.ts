@@ -10,8 +10,8 @@ const QUIET_TURNS = 5;
 /** After waiting this long, the process sleeps between polls instead of spinning. */
 const REST_AFTER_MS = 50;
 /**
- * One poll counts as at most this much waiting, since a handler cannot work while the machine
- * stalls.
+ * The most time that one poll adds to the measured wait for handlers. A longer gap means that the
+ * machine stalled, so handlers could not work either.
  */
 const POLL_MS_MAX = 20;
 /** The longest time that handlers may keep running while the test waits for them to settle. */
@@ -113,8 +113,8 @@ export class ServerTime implements TimeControl {
   }
 
   /**
-   * Settles, and then stops the clock. It runs meanwhile for a slow handler, which may be polling
-   * it.
+   * Waits until the handlers are idle, and then stops the clock. If a handler is slow, the clock
+   * runs during the wait, since the handler may be polling it.
    */
   async #settleStopped(reason: object): Promise<void> {
     await this.#settle(() => this.#time.run(reason));

@@ -32,11 +32,17 @@ export class Deployments {
   readonly post: PostToDeployment;
   /** The deployments whose handlers have dialled in. */
   readonly dialIns = new DialIns();
-  /** This node's counts of outcomes for each side of the running releases. */
+  /**
+   * This node's counts of call outcomes for the canary and the old version of each running gradual
+   * release.
+   */
   readonly trials: TrialCounts;
   /** Connects to a webhook receiver, under the same outbound rules as for deployments. */
   readonly connectTo: (origin: string) => Transport;
-  /** Serves the built-in deployments, once there are any. */
+  /**
+   * Provides the transports to built-in deployments, which deliver events. Undefined until there
+   * are any.
+   */
   builtIn: Pick<EventService, "transportTo" | "concurrencyOf"> | undefined;
   /** Answers calls of `stet.objects`. It is set before partitions start. */
   lists: BuiltInCalls = () => ({ notYet: "the node is starting" });

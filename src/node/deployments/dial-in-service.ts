@@ -50,7 +50,7 @@ export function openDialInService(
       dialIns.retire();
     },
     findProblem(secret, { remoteAddress }) {
-      // A Unix socket has no address.
+      // A client without a remote address uses a Unix socket, and so is local.
       const isLocal = remoteAddress === undefined || isLoopback(remoteAddress);
       if (dialsInFromLoopback && isLocal) return undefined;
       if (secret === undefined) return "handlers need the secret of ingress.dial-in-secret";

@@ -14,7 +14,10 @@ const QUERY_TIMEOUT_MS = 2_000;
  * open.
  */
 const RETRY_MS = 1_000;
-/** The interval at which the list is repeated. It is below the idle timeout of proxies. */
+/**
+ * The interval at which an unchanged list of nodes is sent again, to keep the connection alive. It
+ * is below the idle timeout of proxies.
+ */
 const REPEAT_MS = 20_000;
 
 /** The address that one generation of a node has reported. It may change when the node restarts. */
@@ -50,8 +53,8 @@ export class IngressDirectory {
   }
 
   /**
-   * Yields the current nodes, and again after every change. Repeats them so that the connection is
-   * never idle.
+   * Yields the list of running nodes, and again after every change. Also repeats it periodically,
+   * so that the subscriber's connection is never idle.
    */
   async *follow(signal: AbortSignal): AsyncGenerator<readonly KnownNode[]> {
     let wake = (): void => undefined;

@@ -74,7 +74,8 @@ export function openAuthorizer(
     authenticators: [knownTokens(tokens), ...authenticators],
     logger: logger.child({ component }),
     clock: world.clock,
-    // The admin authorizer guards scrapes of metrics, which are not rate-limited.
+    // Rate-limit only the ingress. For the admin port, this authorizer guards only scrapes of
+    // metrics, which are not rate-limited.
     rates: component === "ingress" ? ratesOf(parts, component) : undefined,
     onRefused: (refusal) => audit.log.refuse(refusal),
   });

@@ -54,8 +54,8 @@ export function openAudit(parts: NodeParts & { access: Access }) {
 
 /**
  * Appends the audit entry of the restore that created this cluster, if there was one. Every node
- * sends it before its first batch, so it precedes all new entries. All use the same source and
- * batch number, so the partition keeps only the first.
+ * sends the entry before its own first batch, so it precedes all new entries. All nodes use the
+ * same source and batch number, so the partition stores it only once.
  */
 async function recordRestore(
   { metadata, membership }: Cluster,

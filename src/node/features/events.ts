@@ -50,7 +50,7 @@ class NodeEvents {
   #opening: Promise<EventService> | undefined;
   #rules: readonly EventRule[] = [];
   #hasDestinations = false;
-  /** The format for which partitions were last given their rules. */
+  /** The cluster's data format version when the rules were last sent to the partitions. */
   #publishedFormat: number | undefined;
   #isClosed = false;
   readonly #unwatchers: (() => void)[] = [];
@@ -69,12 +69,14 @@ class NodeEvents {
     });
     this.#unwatchers.push(unwatch);
     rules.registry.onChange(() => this.#publishRules());
-    // A cluster that begins to encrypt drops its indexes of objects.
+    // Publish the rules again when the cluster begins to encrypt, since an encrypted cluster has no
+    // indexes of objects.
     this.#parts.keys?.onActive(() => this.#publishRules());
     await this.#opening;
     host.rules.refresh = () => this.#refresh();
     this.#publishRules();
-    // The membership document also has the format that the cluster has enabled.
+    // Publish the rules again when the cluster enables a new data format, which the membership
+    // document records.
     const unwatchFormat = cluster.membership.watch(() => {
       if (cluster.format !== this.#publishedFormat) this.#publishRules();
     });

@@ -18,7 +18,8 @@ const KEY_DOCUMENT_NAME = "schema/keys";
 const RENEW_MS = 2_000;
 
 /**
- * Returns whether the node has a master key. If so, it writes no plaintext contents to its disks.
+ * Returns whether the node has a master key. If so, it writes no plaintext payloads or state to its
+ * disks.
  */
 export function encrypts({ configuration: { encryption } }: Pick<NodeOptions, "configuration">) {
   return encryption.masterKeyFile !== undefined || encryption.masterKeyCommand !== undefined;
@@ -53,10 +54,11 @@ export async function readKeys(
 }
 
 /**
- * Periodically encrypts secrets that were stored before the cluster had keys or format 5, or by a
- * node that learned of either late. It reads only documents that have changed.
+ * Periodically encrypts secrets that are still stored in plaintext: they were written before the
+ * cluster had keys and data format 5, or by a node that had not learned of those yet. It reads only
+ * documents that have changed.
  *
- * @returns a function that stops the renewal
+ * @returns a function that stops it
  */
 function renewSecrets({ secrets, world, logger }: NodeParts): () => void {
   let isStopped = false;

@@ -12,10 +12,16 @@ import type { SchemaView } from "#runtime/schema/index";
 import type { NodeParts } from "../feature.ts";
 import { observeGroups, observeLimits } from "../metrics/limit-metrics.ts";
 
-/** The most stalls that one partition's condition describes. `stet causes list` shows more. */
+/**
+ * The most stalled limits or call groups that the health report of one partition describes. `stet
+ * causes list` shows more.
+ */
 const DESCRIBED_MAX = 3;
 
-/** Reports the usage of limits and groups: in the admin API, in metrics and as conditions. */
+/**
+ * Reports the usage of flow-control limits and call groups: in the admin API, in metrics and as
+ * health conditions.
+ */
 export function openLimitUsage(parts: NodeParts) {
   const { host, world, metrics, conditions, logger, registry } = parts;
   const watch = new LimitWatch(host, world.clock);

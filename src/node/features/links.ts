@@ -4,7 +4,8 @@ import type { StreamService } from "#runtime/streams/stream-service";
 import type { NodeParts } from "../feature.ts";
 
 /**
- * Provides the ports with the keys to sign tokens and links, and with the queries to serve links.
+ * Sets up signed links to invocations. Gives the ingress and the admin API the signing keys, and
+ * the ingress a way to query a link's invocation.
  */
 export function openLinks(parts: NodeParts & { readonly streams: { service: StreamService } }) {
   const { host, signingKeys: keys, streams, world } = parts;

@@ -69,7 +69,8 @@ export async function findInherited(
   const foreign = releases.filter(
     (each) => isRunning(each) && each.chosenIn !== registry.fingerprint,
   );
-  // A release from an older version names no cluster, so also check that this cluster was restored.
+  // A release that an older version started does not record its cluster, and so always looks
+  // foreign. Also check that this cluster was restored.
   return foreign.length > 0 && (await seedOriginOf(cluster.metadata)) !== undefined ? foreign : [];
 }
 

@@ -11,9 +11,9 @@ import { RuleRegistry } from "#runtime/schema/index";
 import { GATE_INSPECTORS } from "#runtime/submit/record-gate";
 import type { NodeParts } from "../feature.ts";
 
-/** The inspector that returns the event rules that a partition applies. */
+/** The name of the query for the event rules that a partition applies. */
 export const RULES_INSPECTOR = "events.rules";
-/** The inspector that returns a digest of the limits that a partition applies. */
+/** The name of the query for a digest of the limits that a partition applies. */
 const LIMITS_INSPECTOR = "limits.digest";
 const POLL_MS = 20;
 

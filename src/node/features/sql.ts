@@ -28,8 +28,9 @@ const INDEX_FOLDERS = {
 } as const;
 
 /**
- * Returns the folder of the index, and removes the folders of earlier settings. Those may have
- * contents that must no longer be on disk, so their removal cannot wait for a first query.
+ * Returns the folder of the SQL index, and removes the index folders that were built under other
+ * settings. Those may have data that must no longer be on disk, so their removal cannot wait for a
+ * first query.
  */
 function keepOnlyIndex(parent: string, kind: keyof typeof INDEX_FOLDERS): string {
   const others = Object.values(INDEX_FOLDERS).filter((name) => name !== INDEX_FOLDERS[kind]);

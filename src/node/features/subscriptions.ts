@@ -41,7 +41,8 @@ export async function openSubscriptions(parts: NodeParts & { kafka: NodeKafka })
     clock,
     scheduler,
     kindOf: kindFinder({ ...outboxKinds(parts), kafka: parts.kafka.loadSource }),
-    // A sink with `*` as its service is held until the whole cluster resumes.
+    // A subscription waits while its target service is paused. If the target service is `*`, it
+    // waits until the whole cluster resumes.
     isHeld: ({ sink }: Subscription) => parts.released()?.has(parseSink(sink).service) === false,
   };
   const service = new SubscriptionService({
@@ -79,8 +80,8 @@ export async function openSubscriptions(parts: NodeParts & { kafka: NodeKafka })
     service,
     routeServices: { subscriptions: service },
     start: () => runner.start(),
-    // Hands the streams to other nodes while this node can still submit the records that it has
-    // read.
+    // Hands the source streams (such as Kafka partitions) to other nodes while this node can still
+    // submit the records that it has read.
     async drain() {
       await runner.close();
       registry.close();

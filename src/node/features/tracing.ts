@@ -53,8 +53,8 @@ function hasCollector(
 }
 
 /**
- * Returns a function that finds an invocation's trace for the console. The trace may cover only the
- * caller.
+ * Returns a function that finds the trace id and URL of an invocation, for the web console. The id
+ * may come from the caller's `traceparent`, so the trace may have only the caller's spans.
  */
 export function traceFinder({ tracer, configuration }: NodeOptions) {
   const { linkTemplate } = configuration.tracing;

@@ -32,7 +32,11 @@ export class CallNotices {
     this.#schema = schema;
   }
 
-  /** @param finding its `service` is `Service` or `Service/handler` */
+  /**
+   * Reports a notice about a mistake in a service's metadata.
+   *
+   * @param finding its `service` is `Service` or `Service/handler`
+   */
   report(code: Code, finding: ConditionFinding & { readonly service: string }): void {
     this.#conditions.report(code, finding);
     const key = `${code} ${finding.service} ${finding.setting}`;
@@ -41,7 +45,8 @@ export class CallNotices {
     const metadata = this.#metadataOf(service);
     const contract = this.#schema().contracts?.get(service);
     this.#reported.set(key, { code, finding, service, metadata, contract });
-    // `stet dev` and the test server hide the log lines about conditions, but show this line.
+    // Also log the notice here, since `stet dev` and the test server hide the usual log lines about
+    // health conditions.
     const { meaning, action } = CONDITION_KINDS[code];
     this.#logger.debug(
       `In the ${describeSubject(finding)}: ${finding.detail ?? meaning}. ${action}`,

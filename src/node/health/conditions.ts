@@ -9,7 +9,7 @@ import { findClockDifference } from "./clock-conditions.ts";
 import { findUnreachableLeaders } from "./leader-conditions.ts";
 import { reportProcess } from "./process-conditions.ts";
 
-/** The members of a cluster that every check reads. */
+/** The properties of `Cluster` that every health check reads. */
 export type WatchedCluster = Pick<Cluster, "groups" | "storageState">;
 
 /** The parts of a node that the checks read. */
@@ -55,7 +55,8 @@ export function reportCluster(conditions: Conditions, cluster: WatchedCluster): 
   const running = groups.filter(({ isStopped }) => !isStopped);
   conditions.replace(
     "PARTITION_WITHOUT_LEADER",
-    // A replica that installs a snapshot learns of its leader later.
+    // Do not report a replica that is installing a snapshot, since it learns of its leader only
+    // later.
     running.flatMap(({ partition, leaderId, isRestoring }) =>
       leaderId === 0 && !isRestoring ? [{ partition }] : [],
     ),

@@ -31,15 +31,15 @@ export function watchAttempts(
   caches?: ContentCaches,
 ): InvokerObserver {
   /**
-   * Deployments that are unreachable or refuse. While this is empty, successful attempts need no
-   * work.
+   * Deployments that are unreachable or refuse requests. While this set is empty, a successful
+   * attempt has no health condition to clear.
    */
   const unhealthy = new Set<string>();
   /** Invocations that keep failing, by deployment. */
   const keepFailing = new Map<string, Set<InvocationId>>();
   const refusing = new Set<string>();
-  // The details of these conditions quote handlers, so remove them when cached contents are
-  // dropped. The next failure adds new details.
+  // These health conditions quote errors of handlers, which may contain user data. Remove the
+  // quotes when the node drops its caches of decrypted data. The next failure adds new details.
   caches?.onDrop(() => {
     for (const deployment of refusing) conditions.report("DEPLOYMENT_REFUSES", { deployment });
     for (const deployment of keepFailing.keys()) {

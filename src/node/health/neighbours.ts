@@ -4,11 +4,13 @@ import type { Cluster, NodeReport } from "#cluster";
 
 const METRICS_SERVICE = "node.metrics";
 /**
- * A node that does not respond within this time is starting, or is down, which other nodes report.
+ * The timeout for fetching another node's metrics. A node that misses it is starting or down, and
+ * other nodes report the latter.
  */
 const METRICS_MS_MAX = 2_000;
 /**
- * Probes time out after a second, so one hanging node must not delay the health response that long.
+ * The timeout for fetching another node's health conditions. It is short because health probes time
+ * out after a second.
  */
 const CONDITIONS_MS_MAX = 500;
 

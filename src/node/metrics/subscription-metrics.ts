@@ -7,8 +7,8 @@ import type { StreamStatus, Subscription } from "#connectors/subscriptions/sourc
 import type { Metrics } from "#platform/telemetry/index";
 
 /**
- * Returns the labels of a stream, or undefined if the metric family does not cover its kind of
- * source.
+ * Returns the metric labels of a source stream, such as a Kafka partition, or undefined if the
+ * metric does not cover that kind of source.
  */
 type Labels = (subscription: Subscription, stream: string) => string[] | undefined;
 

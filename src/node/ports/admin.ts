@@ -13,7 +13,10 @@ import { traceFinder } from "../features/tracing.ts";
 import type { OpenNode } from "../node.ts";
 import { flowFeatures, publishedFeatures } from "../settings.ts";
 
-/** In the bundle, the console and the query worker are beside this file. */
+/**
+ * True when running from the built bundle, where the web console and the query worker are beside
+ * this file.
+ */
 export const IS_BUNDLE = !import.meta.url.endsWith(".ts");
 const WEB_UI_FOLDER = fileURLToPath(
   new URL(IS_BUNDLE ? "./ui" : "../../../.build/ui", import.meta.url),
@@ -30,8 +33,9 @@ function importLate() {
 }
 
 /**
- * Loads the admin API and SQL. A node loads them last, since validation alone takes longer to load
- * than everything else. Tests in virtual time call this before their clock starts.
+ * Loads the code of the admin API and SQL. A node loads it last, since the validation code alone
+ * takes longer to load than everything else. Tests in virtual time call this before their clock
+ * starts.
  */
 export function loadAdmin(): ReturnType<typeof importLate> {
   loading ??= importLate();

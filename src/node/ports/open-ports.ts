@@ -49,7 +49,7 @@ export function reportOpenPorts(
   { tokens, authenticators }: AdminAuthentication,
 ): void {
   const { machine, nodeName } = configuration.node;
-  // The nodes of a machine have the same settings.
+  // Only the first node of a machine warns, since all its nodes have the same settings.
   if (machine !== undefined && machine !== nodeName) return;
   const open = findOpenPorts(configuration, tokens.isProtected || authenticators.length > 0);
   // An open ingress alone is normal, and needs no warning.
@@ -69,7 +69,7 @@ export function reportOpenIngress(
   adminRequiresAuth: boolean,
 ): void {
   const { machine, nodeName } = configuration.node;
-  // The nodes of a machine share the port.
+  // Only the first node of a machine reports this, since all its nodes share the ingress port.
   if (configuration.ingress.isMeantOpen || (machine ?? nodeName) !== nodeName) return;
   const isOpen =
     adminRequiresAuth && findOpenPorts(configuration, adminRequiresAuth).includes("ingress");
@@ -81,7 +81,8 @@ export function reportOpenIngress(
 
 /** Returns the open ports that must be closed before the node counts as protected. */
 function findUnprotected(configuration: StetConfiguration): readonly PortName[] {
-  // The admin port will require tokens anyway, so it counts as closed if TLS protects those tokens.
+  // A protected node requires tokens on its admin port, so that port counts as closed if it also
+  // requires TLS.
   const open = findOpenPorts(configuration, configuration.admin.requiresTls);
   return open.filter((name) => name !== "ingress");
 }
@@ -109,8 +110,8 @@ export function protectionOptionsOf(
   hasFlag: boolean,
 ): Pick<NodeOptions, "isProduction" | "wantsProtection"> {
   const wantsProtection = hasFlag || configuration.tls.isProtectionRequired === true;
-  // The admin port of an unprotected node stays open, as in the first versions that had
-  // `--production`.
+  // Require authentication on the admin port only if the node is otherwise protected, for
+  // compatibility with the first versions that had `--production`.
   const isProduction = wantsProtection && findUnprotected(configuration).length === 0;
   return { isProduction, wantsProtection };
 }
@@ -126,12 +127,12 @@ export function watchOpenPorts(
 ): () => void {
   const { tls, node } = configuration;
   const file = join(tls.accessFolder, OPEN_PEERS_FILE);
-  // If an earlier start left the file, keep watching, so that the file is removed once it is
-  // obsolete.
+  // Even without `--production`, keep watching if an earlier start left the marker file for peers
+  // without certificates, so that it is removed once obsolete.
   if (!wantsProtection && (tls.mode === "off" || !existsSync(file))) return () => undefined;
   const isReported = wantsProtection && tls.isProtectionRequired !== false;
   const open = isReported ? findUnprotected(configuration) : [];
-  // The nodes of a machine share a certificate.
+  // Compare machines rather than nodes, since the nodes of a machine share a certificate.
   const machineOf = ({ machine, nodeName }: Pick<NodeInfo, "machine" | "nodeName">) =>
     machine ?? nodeName;
   const check = (): void => {

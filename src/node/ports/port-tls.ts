@@ -32,8 +32,8 @@ export function portTls(
     : undefined;
   const findHolder = port === "node" ? createFindHolder(tls) : undefined;
   return new TlsTerminator(certificates, {
-    // Clients whose ALPN offers none of these are refused. On the node port, HTTP/2 is only for
-    // gRPC.
+    // The ALPN protocols in order of preference. Clients that offer none of them are refused. The
+    // node port prefers HTTP/1.1, since its HTTP/2 is only for gRPC.
     protocols: port === "node" ? ["http/1.1", "h2", "http/1.0"] : ["h2", "http/1.1", "http/1.0"],
     asksForCertificate: port === "node" || asksPeople,
     readNames,

@@ -5,7 +5,7 @@ import type { ListenerConfiguration } from "#platform/config/index";
 import { type Listenable, Port } from "#platform/listener/port";
 import type { PortName } from "#platform/listener/ports";
 
-/** A previous process may need a moment to free the port. */
+/** The most attempts to bind the port, since a previous process may need a moment to free it. */
 const TRIES_MAX = 10;
 const PAUSE_MS = 100;
 

@@ -78,8 +78,9 @@ class Machine {
     const wanted = worker.threadCount;
     const count = Math.max(wanted, before.present);
     this.#refuseExistingFolders(numbersBetween(before.present, wanted));
-    // Keep the lower `wanted` until `#adjust` has reactivated the nodes whose removal had begun. If
-    // this start crashes before that, the next start reactivates them.
+    // Store the lower of the old and new `wanted` node counts until `#adjust` has reactivated the
+    // nodes whose removal had begun. If this start crashes before that, the next start reactivates
+    // them.
     this.#counts.write({ present: count, wanted: Math.min(wanted, before.wanted) });
     // A surplus node without data was being removed, or never started, so it is not started.
     const leaving = numbersBetween(wanted, count);
@@ -158,9 +159,9 @@ class Machine {
       const isOver = () => this.#isStopping || this.#leaving.has(worker.index);
       if (isOver()) return exitCode;
       if (!running.wasReady && pauseMs === 0 && end.signal === null && isWanted) {
-        // The node failed at its first start and has logged why, so a restart would fail again.
-        // Stop the machine. A surplus node never does this, so that it cannot block the other
-        // nodes.
+        // The node failed at its first start and has logged why, so a restart would fail again:
+        // stop all nodes of the machine. This does not apply to a surplus node that is about to be
+        // removed, which must not block the others.
         this.#stop();
         return exitCode || 1;
       }

@@ -131,8 +131,8 @@ export class NodeCountChange {
     if (indexes.length === 0) return [];
     const { node, first } = this.#options;
     const byName = new Map(indexes.map((index) => [this.#nameOf(index), index]));
-    // The list comes from the first node's view. This read makes it catch up on all earlier
-    // changes, which matters because the data of a node that seems empty or absent is deleted.
+    // Read the metadata first, so that the first node's list of nodes includes all earlier changes.
+    // A stale list is dangerous, because the data of a node that seems empty or absent is deleted.
     await first().ask("metadata.get", { name: "nodes" });
     const { nodes } = await first().ask("nodes.list");
     return nodes.filter(({ nodeName, machine }) => {

@@ -43,7 +43,7 @@ export class NodeCountFile {
   }
 
   write(counts: NodeCounts): void {
-    // Skip the write, so that a start that changes nothing needs no free disk space.
+    // Skip the write if the counts are unchanged, so that such a start needs no free disk space.
     if (isDeepStrictEqual(counts, this.read())) return;
     mkdirSync(dirname(this.#path), { recursive: true });
     const draft = `${this.#path}.new`;

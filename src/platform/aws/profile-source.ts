@@ -73,7 +73,11 @@ function keysOf(name: string, profile: Profile): CredentialSource | undefined {
   );
 }
 
-/** @param chain ends with the name of this profile */
+/**
+ * Returns the credential source for a profile that assumes a role.
+ *
+ * @param chain the names of the profiles that led here, ending with this one
+ */
 function roleSource(
   profile: Profile,
   search: CredentialSearch,

@@ -29,7 +29,10 @@ export const metadataClientSection = z
   })
   .prefault({});
 
-/** `[bifrost]`: the log; Stet has one kind. */
+/**
+ * The `[bifrost]` section, which in Restate selects the kind of log. Stet has only the replicated
+ * log.
+ */
 export const bifrostSection = z
   .strictObject({
     "default-provider": choice(["replicated"])

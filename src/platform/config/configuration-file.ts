@@ -13,7 +13,10 @@ export interface ConfigurationFile {
 /** The value to use when there is no configuration file. */
 export const NO_FILE: ConfigurationFile = { text: undefined, notices: [] };
 
-/** Matches origins that configure only this server, unlike variables such as HTTP_PROXY. */
+/**
+ * Matches the descriptions of flags and variables that configure only this server, unlike shared
+ * variables such as HTTP_PROXY.
+ */
 const OWN_ORIGIN = /^flag |^environment variable (?:STET|RESTATE)_/;
 
 /**

@@ -23,7 +23,7 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
     },
     ingress: {
       listener: resolveListener(values.ingress, PORTS.ingress),
-      // Here and below, undefined stands for unlimited.
+      // For this and the following limits, undefined means unlimited.
       concurrentRequestsMax: values.ingress["concurrent-api-requests-limit"],
       connectionsPerClientMax: values.ingress["connections-per-client-limit"],
       requestsPerSecondPerClientMax: values.ingress["requests-per-client-limit"],
@@ -124,7 +124,8 @@ function toTls(values: FileValues) {
     lifetimeMs: values.tls["certificate-lifetime"],
     accessFolder: accessFolderOf(values),
     joinToken: values["join-token"],
-    // If undefined, an unprotected node starts, and with --production reports its open ports.
+    // If undefined, the node starts even with ports that need no authentication, and with
+    // --production reports them.
     isProtectionRequired: values["require-protection"],
   };
 }
@@ -257,8 +258,8 @@ function toBackup({ backup, worker }: FileValues) {
     // Take all access settings from one section: one store's key must not be sent to another's
     // endpoint.
     ...(Object.values(access).some(Boolean) ? access : toBucket(worker.snapshots)),
-    // Encryption is inherited separately, so that setting it does not move backups to another
-    // endpoint.
+    // Backups inherit the encryption settings of snapshots separately from the access settings, so
+    // that setting encryption does not move backups to another endpoint.
     ...toEncryption(Object.values(own).some(Boolean) ? backup : worker.snapshots),
   };
 }

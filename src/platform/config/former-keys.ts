@@ -14,8 +14,8 @@ interface FormerKeys {
   /** The consequence if the successor is not set, as worded in the message. */
   readonly risk?: string;
   /**
-   * The node refuses to start without the successor. Never set this for a key that a published
-   * version has accepted.
+   * True if the node refuses to start when the old key is set without its replacement. Never set
+   * this for a key that a published version has accepted.
    */
   readonly stops?: true;
 }

@@ -5,7 +5,10 @@ import { type ConfigurationContext, resolveTlsDefaults } from "./own-certificate
 import type { FileValues } from "./schema.ts";
 import { CLUSTER_NAME_HEADER } from "./secret-leaf.ts";
 
-/** The deepest nesting of awaited combinators that every part of the server can traverse. */
+/**
+ * The deepest nesting of promise combinators (such as `all` and `race`) in an await that every part
+ * of the server can traverse.
+ */
 const AWAITED_FUTURE_DEPTH_MAX = 1_000;
 
 /**
@@ -93,6 +96,7 @@ function inheritListener<Section extends FileValues["ingress"] | FileValues["adm
     (key) => [key, root[key]],
   );
   const present = inherited.filter(([, value]) => value !== undefined);
-  // Keys and value types are those of the section: both share `listenerShape` with the root.
+  // The cast is safe: the section and the root have the same listener keys and types, from
+  // `listenerShape`.
   return { ...section, ...(Object.fromEntries(present) as Partial<Section>) };
 }

@@ -33,8 +33,8 @@ export const WELL_KNOWN_VARIABLES: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Variables that are not configuration keys. Other code (such as for the file's path) or other
- * tools read them.
+ * Environment variables that have the prefix but are not configuration keys. Other code or other
+ * tools read them, for example to find the configuration file.
  */
 const NOT_KEYS = new Set([
   "STET_CONFIG",
@@ -65,7 +65,10 @@ export function readFileLayer(source: string, path: string, isLeaf: LeafKeyPredi
   }
 }
 
-/** Returns true if a table below `key` is that key's value, rather than further keys. */
+/**
+ * Returns true if `key` is a single setting, so that a table under it is its value rather than a
+ * section with further keys.
+ */
 export type LeafKeyPredicate = (key: string) => boolean;
 
 /**
@@ -107,7 +110,8 @@ export function readEnvironmentLayer(
       const key =
         prefix === "" ? WELL_KNOWN_VARIABLES.get(variable) : keyOfVariable(variable, prefix);
       const isServiceLink = SERVICE_LINK.test(variable) && key !== undefined && !isLeaf(key);
-      // Scripts clear common variables by making them empty.
+      // Treat an empty variable without a prefix, such as `HTTP_PROXY`, as unset, since scripts
+      // clear variables that way.
       const isCleared = prefix === "" && environment[variable] === "";
       if (key !== undefined && !isServiceLink && !isCleared) add(variable, key);
     }

@@ -31,7 +31,10 @@ export interface ConfigurationSources extends ConfigurationContext {
    * them.
    */
   readonly omits?: ((key: string) => boolean) | undefined;
-  /** Gives presets the precedence that they had in older packages, to find data from that time. */
+  /**
+   * Gives a package's default settings (presets) the precedence that they had in older packages, to
+   * find where those stored their data.
+   */
   readonly formerRank?: FormerPresetPrecedence | undefined;
   /** The number of nodes for `worker.threads = "auto"`. The default is 1. */
   readonly autoThreads?: number;
@@ -117,7 +120,8 @@ function noticesOfFiles({ configFile, environment }: ConfigurationSources): Conf
 }
 
 /**
- * Warns if a single node lacks the role log-server, which Restate did not need with its local log.
+ * Warns if a standalone worker lacks the role `log-server`. Stet needs that role to store data,
+ * whereas Restate with its local log did not.
  */
 function noticesOfRoles({ roles, "metadata-client": client }: FileValues): ConfigurationNotice[] {
   const isAlone = client.addresses.length === 0;

@@ -37,12 +37,13 @@ export function resolveTlsDefaults(
   const own = join(folder, "node.crt");
   const hasOwn = values["join-token"] !== undefined || hasFile?.(own) === true;
   const isOwn = tls["cert-file"] === undefined && tls["key-file"] === undefined && hasOwn;
-  // By requiring TLS, the node would cut itself off from nodes without a certificate.
+  // Do not require TLS by default while other nodes lack a certificate, since this node would cut
+  // itself off from them.
   const isEarly = () =>
     values["require-protection"] !== true && hasFile?.(join(folder, OPEN_PEERS_FILE)) === true;
   const mode = tls.mode ?? (isOwn ? (production && !isEarly() ? "require" : "prefer") : "off");
-  // The certificate shows that the node already belongs to a cluster, but there is no seed node to
-  // confirm that. Such a node does not provision a new cluster by default.
+  // A node with a certificate from `stet access` already belongs to a cluster. If it has no
+  // addresses of other nodes to contact, it must not provision a new cluster by default.
   const isStray =
     isOwn &&
     values["metadata-client"].addresses.length === 0 &&

@@ -7,8 +7,9 @@ import type { Setting } from "./layers.ts";
 export const PRESET_PREFIX = "STET_PRESET_";
 
 /**
- * The precedence that presets had in older packages, which set them as `STET_` variables: above
- * everything except flags and other `STET_` variables, or above everything except flags.
+ * The precedence that a package's default settings (presets) had in older packages, which set them
+ * as `STET_` variables: above everything except flags and other `STET_` variables, or above
+ * everything except flags.
  */
 export type FormerPresetPrecedence = "below-own-variables" | "below-flags";
 
@@ -45,8 +46,8 @@ export function withPresets(
 export function formerPresetPrecedencesOf(environment: object): readonly FormerPresetPrecedence[] {
   const names = Object.keys(environment).filter((name) => name.startsWith(PRESET_PREFIX));
   if (names.length === 0) return [];
-  // The Helm chart and the Compose file set the node name. Their variables also override `envFrom`
-  // and `env_file`.
+  // A preset node name indicates the Helm chart or the Compose file. Their variables also override
+  // the user's from `envFrom` and `env_file`, so either precedence is possible.
   const namesNode = names.includes(`${PRESET_PREFIX}NODE_NAME`);
   return namesNode ? ["below-own-variables", "below-flags"] : ["below-own-variables"];
 }

@@ -12,7 +12,7 @@ import { ValueError } from "./value-error.ts";
 const KINDS: readonly string[] = Object.values(RESTRICTION_KINDS);
 const PATTERNS_MAX = 100;
 
-/** A table that maps names to roles, each with optional limits. */
+/** The codec for a table that maps names to access roles, each with optional restrictions. */
 export function roleRules(): SettingCodec<RoleRules> {
   const accepted = `a table of names and roles (${ROLE_NAMES.join(", ")}), which may have limits`;
   return leaf(accepted, (value) => {

@@ -14,7 +14,8 @@ const LOOKALIKES: readonly (readonly [RegExp, string])[] = [
 export function describeTomlProblem(error: unknown, text: string): string {
   const reason = errorMessage(error);
   if (!(error instanceof TomlError)) return reason;
-  // The library quotes the lines around the fault, which may have secrets in them.
+  // Keep only the first line of the error: the library then quotes the lines around the fault,
+  // which may contain secrets.
   const problem = `${reason.split("\n", 1)[0]}, at line ${error.line}, column ${error.column}`;
   const line = text.split(/\r?\n/)[error.line - 1] ?? "";
   const lookalike = LOOKALIKES.find(([pattern]) => pattern.test(line));

@@ -3,7 +3,10 @@ import type { FollowedDocumentName } from "./document-table.ts";
 
 /** Reports which external copies of a document (backups, snapshots) lack its latest change. */
 export interface DocumentCopyReport {
-  /** Copies that the cluster maintains and that are still behind, each described in a sentence. */
+  /**
+   * The backups and snapshots that the cluster writes and that still lack the change, each
+   * described in a sentence.
+   */
   readonly pending: readonly string[];
   /** Locations that may hold an older version, and to which the cluster does not write. */
   readonly notReached: readonly string[];
@@ -26,11 +29,16 @@ export function requireCopiesCurrent({ pending }: DocumentCopyReport, done: stri
  */
 export interface DocumentCopies {
   /**
-   * Waits until no copy is pending, but only for a few seconds. Never rejects.
+   * Waits until backups and snapshots have the document's latest version, but only for a few
+   * seconds. Never rejects.
+   *
    * @param looksOnce checks only once, for a caller that polls itself
    */
   follow(name: FollowedDocumentName, looksOnce?: boolean): Promise<DocumentCopyReport>;
 }
 
-/** Maps each folder that the cluster maintains to the reason why it is behind, or to undefined. */
+/**
+ * Maps each backup or snapshot folder that the cluster writes to the reason why it lacks a
+ * document's latest change, or to undefined if it is up to date.
+ */
 export type CopyStatusByLocation = ReadonlyMap<string, string | undefined>;

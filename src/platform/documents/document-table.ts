@@ -24,7 +24,7 @@ const ON_RESTORE = {
   "access/signing-keys": "newest",
   "access/sessions": "dropped",
 } as const satisfies {
-  // Backups use this prefix to find the documents that are restored to a point in time.
+  // Backups use the prefix `schema/` to find the documents that are restored to a point in time.
   readonly [name: `schema/${string}`]: "moment" | "merged" | "newest";
   readonly [name: `access/${string}`]: "newest" | "dropped";
 };

@@ -11,7 +11,10 @@ export interface SecretCipher {
   /** The result can be decrypted only for the same purpose, and never as a payload. */
   encrypt(purpose: string, text: string): string;
   decrypt(purpose: string, encrypted: string): string;
-  /** Encrypts in the form that format 4 uses: the same marked text as for encrypted contents. */
+  /**
+   * Encrypts a secret as data format 4 stores it: as a string with a marker, like encrypted user
+   * data.
+   */
   encryptAsText(text: string): string;
   /** Reverses `encryptAsText`. Text that this cluster has not encrypted is returned unchanged. */
   decryptText(text: string): string;
@@ -48,7 +51,7 @@ export interface SecretCodec<Content> {
  */
 type StoredSecret = string | { readonly encrypted: string };
 
-/** The documents in which format 4 encrypts secrets, as marked texts. */
+/** The documents whose secrets data format 4 already encrypts, as strings with a marker. */
 const WITH_TEXTS: ReadonlySet<DocumentName> = new Set([
   "schema/events",
   "schema/kafka-clusters",
@@ -99,7 +102,11 @@ export class SecretEncryptor {
     };
   }
 
-  /** @param renew stores a document again if `settle` would change it */
+  /**
+   * Registers a callback that re-encrypts a document's secrets when `renew` runs.
+   *
+   * @param renew stores the document again if `settle` would change it
+   */
   onRenew(renew: () => Promise<void>): void {
     this.#renewals.push(renew);
   }
@@ -144,8 +151,8 @@ export class SecretEncryptor {
     try {
       return this.#read(name, { encrypted: cipher.encrypt(name, secret.reveal()) });
     } catch (error) {
-      // This secret is encrypted but damaged, and fails where it is used. It must not block the
-      // other secrets.
+      // Leave a secret unchanged if its ciphertext is damaged. It fails where it is used, and must
+      // not block re-encrypting the other secrets.
       if (hasCode(error, "SEALED_DATA_DAMAGED")) return secret;
       throw error;
     }

@@ -91,13 +91,13 @@ export class VersionedDocument<Content> {
   readonly #waiting: WaitingChange<Content>[] = [];
   #isChanging = false;
   /**
-   * The write in progress. The watch may deliver it before `put` returns, and then needs no
-   * decoding.
+   * The write in progress. If the store's watch delivers this version before `put` returns, its
+   * content is taken from here without decoding.
    */
   #written: { readonly encoded: Uint8Array; readonly content: Content } | undefined;
   #announced: Announced | undefined;
   #isReading = false;
-  /** The last content in which `renew` has found nothing to do. */
+  /** The last content in which `renew` has found no secret to re-encrypt. */
   #settled: Content | undefined;
   #unwatch: () => void = () => undefined;
 

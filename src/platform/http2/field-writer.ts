@@ -18,7 +18,10 @@ const INTEGER_BYTES_MAX = 4;
 /** Forbids intermediaries and the peer to add the value to their tables (section 6.2.3). */
 const NEVER_INDEXED = 0x10;
 const SECRET_NAME = /^(authorization|proxy-authorization|cookie|set-cookie|x-restate-jwt.*)$/;
-/** Values that cannot break out of their field. */
+/**
+ * Matches header values without control characters, such as line breaks, that could inject further
+ * headers.
+ */
 const VALID_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
 
 const STATIC_NAME_INDEX: ReadonlyMap<string, number> = new Map(

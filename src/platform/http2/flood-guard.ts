@@ -33,8 +33,8 @@ export class FloodGuard {
   }
 
   /**
-   * Raises the allowance after we did something that legitimately causes up to `frames` such
-   * frames.
+   * Allows the peer `frames` more frames that carry no data, after we did something that
+   * legitimately causes them.
    */
   earn(frames: number): void {
     this.#allowance = Math.min(this.#allowance + frames, this.#perInterval * INTERVALS_MAX);

@@ -252,8 +252,8 @@ export class FrameReceiver<Head> implements FrameSink {
   }
 
   #addToBlock(part: Buffer): void {
-    // Count small fragments, since with them a sender could prolong a header block endlessly at no
-    // cost.
+    // Count small fragments against the flood guard, since with them a sender could prolong a
+    // header block endlessly at no cost.
     if (part.length < FRAME_PAYLOAD_BYTES_MAX) this.guard.spend();
     this.#blockBytes += part.length;
     if (this.#blockBytes > HEADER_BLOCK_BYTES_MAX) {

@@ -27,7 +27,10 @@ const CODE_BITS_MAX = 30;
 /** Inner nodes of a full binary tree with 257 leaves. */
 const NODE_COUNT = 256;
 
-/** Layout of a transition: bits 0 to 7 the next node, 8 to 15 the symbol, then these flags. */
+/**
+ * A transition of the decoder has the next tree node in bits 0 to 7 and the symbol in bits 8 to 15.
+ * The flags above them say that it emits the symbol, or fails.
+ */
 const EMITS = 0x1_0000;
 const FAILS = 0x2_0000;
 const SYMBOL_SHIFT = 8;
@@ -126,7 +129,8 @@ export function decodeHuffman(source: Uint8Array, start: number, end: number): s
   tables ??= buildTables();
   const { transitions, accepting } = tables;
   const bytesMax = decodedBytesMax(end - start);
-  // A larger scratch is used once and dropped: header blocks that large are rare.
+  // If the shared scratch buffer is too small, allocate a temporary one. Header blocks that large
+  // are rare.
   const target = bytesMax <= scratch.length ? scratch : Buffer.allocUnsafeSlow(bytesMax);
   let node = 0;
   let length = 0;

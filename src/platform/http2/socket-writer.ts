@@ -3,7 +3,7 @@
 import type { Duplex } from "node:stream";
 import { OutputBuffer } from "./output-buffer.ts";
 
-/** The limit of buffered output. Further DATA stays with its streams. */
+/** The most bytes of output to buffer. Beyond that, DATA waits in the queues of its streams. */
 const OUTPUT_BYTES_MAX = 1024 * 1024;
 /**
  * Control frames have no other bound, so a peer that triggers responses without reading them is

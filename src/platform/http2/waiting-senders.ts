@@ -3,8 +3,8 @@ export interface StreamSender {
   /** True while the stream is queued in `WaitingSenders`. */
   isParked: boolean;
   /**
-   * Sends as much as the windows and the output buffer allow. A sender that is blocked parks itself
-   * again.
+   * Sends as much as the flow-control windows and the output buffer allow. A blocked stream adds
+   * itself to `WaitingSenders` again.
    */
   pump(): void;
 }

@@ -2,7 +2,7 @@ import { setImmediate as nextRound, setTimeout as sleep } from "node:timers/prom
 
 /** Bodies up to this size are not throttled, since they cost about as much as any request. */
 export const UNTHROTTLED_BODY_BYTES = 1024;
-/** A time slice shorter than this needs no pause after it. */
+/** If processing a request body took less than this, the throttle does not pause afterwards. */
 const SHORT_MS = 2;
 const PAUSE_MS_MAX = 50;
 /**

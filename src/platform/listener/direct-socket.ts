@@ -17,9 +17,9 @@ interface Handle {
 const reads = Buffer.allocUnsafeSlow(64 * 1024);
 
 /**
- * The plain stream methods, which respect the stream's buffer limit. With `onread`, a socket's own
- * methods start and stop reading regardless of that buffer: each `resume` adds a read, and `pause`
- * hides that the client has disconnected.
+ * The methods of `Readable`, used instead of the socket's because they respect the stream's buffer
+ * limit. With `onread`, a socket's own methods ignore that limit: each `resume` starts another
+ * read, and `pause` hides that the client has disconnected.
  */
 const { pause, read, resume } = Readable.prototype;
 

@@ -90,7 +90,8 @@ export class HttpServer implements PortServers {
       },
     );
     this.#http1.setTimeout(IDLE_TIMEOUT_MS);
-    // Use the same timeout between requests, since proxies keep connections for a minute or longer.
+    // Use the idle timeout as the keep-alive timeout too, since proxies keep connections for a
+    // minute or longer.
     this.#http1.keepAliveTimeout = IDLE_TIMEOUT_MS;
     // Node tracks connections only after `listening`, but this server never listens: `Listener`
     // does.
@@ -101,7 +102,8 @@ export class HttpServer implements PortServers {
         // Node calls `destroySoon` to close a connection after a response. Linger instead.
         socket.destroySoon = () => linger(socket);
         this.#http1.emit("connection", socket);
-        // The server has taken over the handle. The bytes already read must reach its parser first.
+        // Push back the bytes that were read to detect the protocol. Node's server has taken over
+        // the socket, and its parser must get them first.
         socket.unshift(first);
       },
     };

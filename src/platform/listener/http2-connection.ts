@@ -33,8 +33,8 @@ export const HTTP2_SESSION_LIMITS: ServerOptions = {
  * themselves.
  */
 export function unread(socket: Socket, first: Buffer): Socket {
-  // The server takes over the handle and the socket's buffer. A flowing socket would emit the bytes
-  // instead of buffering them.
+  // Pause the socket so that it buffers the pushed-back bytes instead of emitting them. The HTTP/2
+  // server takes over that buffer with the socket.
   socket.pause();
   // A session does not notice when its client half-closes, so the socket must close itself then.
   socket.allowHalfOpen = false;

@@ -104,7 +104,10 @@ export class Listener {
   readonly #accepting: Server[] = [];
   readonly #clients: ClientCounts | undefined;
   readonly #sockets = new Set<Socket>();
-  /** Connections that have not shown their protocol, and when they were opened. */
+  /**
+   * Connections whose protocol has not been detected from their first bytes yet, each with the time
+   * at which it was opened.
+   */
   readonly #silent = new Map<Socket, number>();
   #servers: PortServers;
   #openedCount = 0;
@@ -163,10 +166,10 @@ export class Listener {
   /**
    * Stops accepting connections. Existing connections stay open.
    *
-   * On close, the kernel resets the connections in the accept queue, and the event loop accepts
-   * only one of them per turn. So this waits for a turn without a new connection, and closes right
-   * after it. More connections may have arrived during a long turn, so a busy node first waits a
-   * while for a short turn.
+   * Closing the listening socket resets the connections in the kernel's accept queue, and Node
+   * accepts only one per event-loop iteration. So this closes right after an iteration without a
+   * new connection. More may have arrived during a long iteration, so a busy node first waits a
+   * while for a short one.
    */
   async stopAccepting(): Promise<void> {
     if (this.#accepting.length === 0) return;
@@ -184,8 +187,8 @@ export class Listener {
   }
 
   /**
-   * Drops connections that have not shown their protocol, except new ones that have started to
-   * send.
+   * Closes the connections whose protocol has not been detected yet, except recent ones that have
+   * started to send.
    */
   async dropSilent(): Promise<void> {
     // Wait two turns: after a stall, a request may have arrived that has not been read yet.
@@ -328,12 +331,14 @@ export class Listener {
       const { tls } = this.#options;
       const isTls = received[0] === TLS_HANDSHAKE && connection.isEncrypted !== true;
       const isHandshake = tls !== undefined && isTls;
-      // With TLS, the protocol shows only after the handshake.
+      // A TLS connection stays in `#silent`, since its HTTP version is known only after the
+      // handshake.
       if (!isHandshake) this.#silent.delete(socket);
       const refusal = this.#refusalOf(received, protocol, connection);
       if (refusal !== undefined) {
         if (isTls) this.#options.onUnexpectedTls?.(received);
-        // The timeout stays active, for clients that do not close their side.
+        // Send the refusal, and leave the socket's timeout active in case the client does not close
+        // its side.
         socket.end(refusal).resume();
         return;
       }

@@ -20,7 +20,7 @@ export const PORTS = {
   ingress: {
     socketName: "ingress.sock",
     setting: "ingress.bind-port",
-    // Clients open connections ahead of their requests.
+    // Allow a long silence, since clients open connections ahead of their requests.
     silenceMsMax: 60_000,
     filesShare: 0.6,
     connectionsMin: 1,

@@ -23,7 +23,7 @@ import {
 } from "./tokens.ts";
 
 export interface AzureAccess {
-  /** May have a path: emulators have the account there. */
+  /** The URL of the blob service. For an emulator, its path has the account name. */
   readonly endpoint: URL;
   readonly credentials:
     | { readonly account: string; readonly key: Uint8Array }
@@ -107,7 +107,7 @@ function readConnection(host: AwsHost, account: string | undefined): Connection 
   const connection: Connection = /^true/i.test(written["usedevelopmentstorage"] ?? "")
     ? EMULATOR
     : written;
-  // With a SAS token, only the endpoint names the account.
+  // A connection string with a SAS token has no account name, so take the name from the endpoint.
   const { blobendpoint = "", accountname = accountAt(blobendpoint) ?? account } = connection;
   return account === undefined || accountname === account ? connection : {};
 }

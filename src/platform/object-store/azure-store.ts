@@ -38,8 +38,8 @@ const API_VERSION = "2023-11-03";
  */
 const SKEW_MS_MAX = 14 * 60_000;
 /**
- * The error codes of a failed condition. Leases and immutable blobs cause the same statuses, but
- * other codes.
+ * The error codes for a conditional write whose condition failed. The status is not enough, since
+ * leases and immutable blobs cause the same statuses.
  */
 const CONFLICTS = ["ConditionNotMet", "BlobAlreadyExists", "BlobNotFound"];
 /** The headers that a Shared Key signature covers, in signing order. */
@@ -198,7 +198,8 @@ function isMissing(reply: StoreReply): boolean {
 
 function failureOf(reply: StoreReply): StoreFailure {
   const code = codeOf(reply);
-  // Further lines have the id and the time of the request.
+  // Keep only the first line of the message. The other lines have the id and the time of the
+  // request.
   const [message] = (textOfElement(textOf(reply), "Message") ?? "").split("\n");
   return {
     reason: reasonOf(`${reply.status} ${code} ${message}`, ADVICE.get(code)),

@@ -39,7 +39,10 @@ export interface ListingPage {
 export const PAGE_KEYS = 1_000;
 /** The size limit of a listing response. Each key has up to 1,024 bytes. */
 export const PAGE_BYTES_MAX = 8 * 1024 * 1024;
-/** Pages may be empty, so the limit on objects alone would not end every listing. */
+/**
+ * The most pages in one listing. Pages may be empty, so the limit on objects alone would not end
+ * every listing.
+ */
 const PAGES_MAX = 20_000;
 
 /**
@@ -49,7 +52,7 @@ const PAGES_MAX = 20_000;
 export abstract class BucketStore implements ObjectStore {
   readonly location: string;
   protected readonly client: StoreClient;
-  /** Empty, or with a slash at its end. */
+  /** The prefix of all keys: empty, or ending with a slash. */
   protected readonly prefix: string;
 
   constructor(options: BucketOptions, protocol: StoreProtocol) {

@@ -39,8 +39,8 @@ export class DenialCheck {
   }
 
   /**
-   * Resolves with advice for the operator if the object may exist, or with undefined if it is
-   * missing.
+   * Checks a denied read. Resolves with advice for the operator if the object may exist, or with
+   * undefined if it is missing.
    */
   adviceFor(key: string): Promise<string | undefined> {
     const nowMs = this.#options.clock.monotonicMs();

@@ -125,7 +125,10 @@ export class DirectoryStore implements ObjectStore {
   }
 }
 
-/** Adds the objects whose keys begin with `prefix`; `folder` is the start of the keys at `path`. */
+/**
+ * Recursively adds the files under `path` whose keys begin with `prefix`. `folder` is the key
+ * prefix that corresponds to `path`.
+ */
 async function collect(
   path: string,
   { folder, prefix }: { readonly folder: string; readonly prefix: string },

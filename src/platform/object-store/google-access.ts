@@ -25,7 +25,7 @@ import {
 
 export interface GoogleAccess {
   readonly endpoint: URL;
-  /** `undefined` for an emulator. */
+  /** Supplies the access tokens. Undefined for an emulator. */
   readonly tokens: CredentialProvider<AccessToken> | undefined;
 }
 
@@ -165,7 +165,8 @@ function serviceAccount(file: KeyFile, host: AwsHost): TokenSource {
     const iat = Math.floor(host.clock.nowMs() / 1_000);
     const signed = [
       { alg: "RS256", typ: "JWT", kid: file.fields["private_key_id"] },
-      // The audience stays the same behind a private endpoint.
+      // The JWT's audience is always Google's public token URL, even if the request goes to a
+      // private endpoint.
       { iss, scope: SCOPE, aud: TOKEN_URL, iat, exp: iat + 3_600 },
     ]
       .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))

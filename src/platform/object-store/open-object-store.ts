@@ -95,7 +95,7 @@ function openBucket(
     throw unusable(keyOf(settings, "destination"), `a URL without "?" and "#"${advice}`);
   }
   if (url.protocol === "gs:") return new GoogleStore({ ...common, ...findGoogleAccess(host) });
-  // The name of a container has no dots.
+  // A host without dots is a container name, as in `az://container/prefix`.
   if (url.username === "" && !url.host.includes(".")) {
     return new AzureStore({ ...common, ...findAzureAccess(host) });
   }
@@ -175,8 +175,9 @@ function keyOf({ section = SNAPSHOTS }: ObjectStoreSettings, key: string): strin
 }
 
 /**
- * The error also names a variable: the endpoint may come from the AWS variables, and a command may
- * have no configuration file.
+ * Builds the error for a store endpoint without TLS. It names the variable that allows HTTP as well
+ * as the setting, since the endpoint may come from the AWS variables, and a command may have no
+ * configuration file.
  */
 function notEncrypted({ origin }: URL, field: string): ServerError {
   const variable = `STET_${field.toUpperCase().replaceAll(".", "__").replaceAll("-", "_")}`;

@@ -47,8 +47,8 @@ async function mustWrite(
   version: string | undefined,
 ): Promise<string> {
   const text = version === undefined ? "Written to test conditions." : "Replaced to test them.";
-  // Write unconditionally to a directory, which also refuses while another node's probe holds the
-  // folder's lock.
+  // Skip the condition for a store in a local directory. It refuses a conditional write while
+  // another node's probe holds the folder's lock, which would look like a fault.
   if (store.location.startsWith("file:")) return await store.put(key, Buffer.from(text));
   const written = await tryWrite(store, key, text, version);
   if (written !== undefined) return written.version;

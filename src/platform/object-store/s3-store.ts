@@ -69,7 +69,8 @@ export class S3Store extends BucketStore {
         ? await write(replaces === undefined ? {} : { "if-none-match": "*" })
         : await this.#replace(key, replaces.version, (tag) => write({ "if-match": tag }));
     if (!isSuccess(reply)) throw objectChanged(key);
-    // A missing ETag is tolerated, but an HTML page cannot be from the store.
+    // Tolerate a response without an ETag, unless it is an HTML page, which cannot come from the
+    // object store.
     if (reply.headers.etag === undefined && /<html/i.test(textOf(reply))) {
       throw this.strangeReply({ method: "PUT", key: this.prefix + key }, "ETag");
     }

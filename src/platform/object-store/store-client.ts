@@ -31,7 +31,7 @@ export interface StoreClientOptions {
 
 export interface StoreRequest {
   readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
-  /** Empty for a listing. */
+  /** The object's key, or empty for a listing request. */
   readonly key: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;

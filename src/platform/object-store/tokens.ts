@@ -102,8 +102,8 @@ export async function fetchAccessToken(
   if (typeof value !== "string" || value === "") {
     throw new CredentialsError(`${request.origin} answered without an access token`);
   }
-  // Managed identities return numbers as strings, and some only `expires_on`. Impersonation returns
-  // a date.
+  // The form of the expiry varies: Azure's managed identities return numbers as strings, and some
+  // return only `expires_on`. Google's service account impersonation returns a date.
   const ends = [
     requestedAtMs + Number(fields["expires_in"]) * 1_000,
     Number(fields["expires_on"]) * 1_000,
@@ -113,8 +113,9 @@ export async function fetchAccessToken(
 }
 
 /**
- * Prefixes the errors of a metadata service with the advice `none`. This machine may not be in that
- * cloud at all, and most users who get here just lack their keys.
+ * Wraps a token source that uses a cloud's metadata service, so that its errors begin with the
+ * advice in `none`. This machine may not be in that cloud at all, and most users who get here just
+ * lack their keys.
  */
 export function asLastResort(source: TokenSource, none: string): TokenSource {
   return () =>

@@ -61,9 +61,11 @@ export function agentFor(url: URL, way: OutboundRules, options: AgentOptions = {
 
 /**
  * Sends a request and returns the response, whatever its status. Redirects are not followed.
+ *
  * @param via an agent that keeps its connections, or the rules for a connection used only for this
  *   request
- * @throws IncompleteAnswer, or an Error if there is no response; the message gives the reason
+ * @throws IncompleteResponseError, or an Error if there is no response; the message gives the
+ *   reason
  */
 export async function sendBounded(
   request: BoundedRequest,
@@ -87,7 +89,7 @@ function exchange(request: BoundedRequest, agent: Agent): Promise<BoundedRespons
     headers: request.headers,
     agent,
     maxHeaderSize: HEAD_BYTES_MAX,
-    // Also closes the connection to a proxy that never opens its tunnel.
+    // This socket timeout also closes the connection to a proxy that never opens its tunnel.
     timeout: timeoutMs,
   });
   let answerSoFar: (() => BoundedResponse) | undefined;

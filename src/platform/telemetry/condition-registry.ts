@@ -21,11 +21,14 @@ export interface ConditionRegistryOptions {
 }
 
 /**
- * The most subjects tracked per code. Reports of further subjects are ignored until some have
- * cleared.
+ * The most subjects (such as partitions or deployments) that are tracked per condition code.
+ * Further subjects are ignored until some have cleared.
  */
 const SUBJECTS_MAX = 1_000;
-/** At most this many subjects are listed per code, so that responses stay small. */
+/**
+ * At most this many subjects (such as partitions or deployments) are listed per condition code, so
+ * that responses stay small.
+ */
 const LISTED_MAX = 10;
 /** If a condition recurs within this time, the log treats it as never having cleared. */
 const QUIET_MS = 10_000;
@@ -223,8 +226,8 @@ export class ConditionRegistry implements Conditions {
 
 function isShown(each: TrackedCondition, nowMs: number): boolean {
   const { lastsMs = 0, holdsMs } = KINDS[each.code];
-  // A condition that is reported as single events (`holdsMs`) has provably lasted only until the
-  // last event.
+  // For a condition that is reported as separate events (it has `holdsMs`), measure the duration up
+  // to the last event, not up to now.
   const lastMs = holdsMs === undefined ? nowMs : each.lastReportMs;
   return each.clearedAtMs === undefined && lastMs - each.reportedAtMs >= lastsMs;
 }
@@ -269,7 +272,10 @@ function messageOf({ code, finding }: TrackedCondition): string {
   return finding.detail === undefined ? meaning : `${meaning}: ${finding.detail}`;
 }
 
-/** The subjects as fields of a log line. */
+/**
+ * Returns the log fields that name and count what the conditions concern, such as partitions or
+ * deployments.
+ */
 function aboutOf(cases: readonly TrackedCondition[]): {
   readonly about?: string;
   readonly count?: number;

@@ -1,7 +1,7 @@
 import { assert } from "#base/assert";
 import type { Summary } from "#base/metric";
 
-/** Sixteen buckets per doubling, so a quantile is at most 6 % off. */
+/** Sixteen buckets per doubling, so a quantile is at most 6.25 % off. */
 const MANTISSA_BITS = 4;
 /** Values from 2^-24 (60 ns, as seconds) to 2^40; others count in the outermost bucket. */
 const EXPONENT_MIN = -24;

@@ -4,7 +4,10 @@ import { msToNextSecond } from "#base/next-second";
 
 /** The sampling interval of a busy event loop. It is short enough to catch a missed heartbeat. */
 const BUSY_PAUSE_MS = 100;
-/** A loop that worked for less than this share of a second cannot have missed a heartbeat in it. */
+/**
+ * An event loop with a utilization below this counts as idle: it cannot have missed a heartbeat in
+ * that second.
+ */
 const IDLE_SHARE_MAX = 0.1;
 
 /**

@@ -6,7 +6,7 @@ import { Distribution, QUANTILES } from "./distribution.ts";
 const SERIES_MAX = 2_000;
 const OVERFLOW_LABEL = "other";
 
-/** A printed value of a series. */
+/** One value of a series, which is one line of a Prometheus scrape. */
 export interface MetricSample {
   /** Appended to the name of the family: `_sum`, `_count` or nothing. */
   readonly suffix: string;
@@ -149,7 +149,10 @@ export class ValueSeries implements Counter, Gauge, MetricSeries {
 export class SummarySeries extends Distribution implements Summary, MetricSeries {
   readonly #maxLabels: readonly string[];
 
-  /** @param maxLabels the values of the `quantile` label under which the maximum is printed */
+  /**
+   * @param maxLabels the values of the `quantile` label that the maximum is exported with, one
+   *   sample for each
+   */
   constructor(maxLabels: readonly string[] = ["1"]) {
     super();
     this.#maxLabels = maxLabels;

@@ -15,7 +15,7 @@ import {
  */
 const PREFIX = "restate_";
 
-/** Length of one of the two periods that a quantile covers. */
+/** Quantiles cover a sliding window of two periods. This is the length of one period. */
 const WINDOW_MS = 30_000;
 
 /** Declares metrics, and prints them in the Prometheus text format. */
@@ -38,7 +38,7 @@ export class MetricRegistry {
   readonly counter = this.#declaring<Counter>("counter", () => new ValueSeries());
   readonly gauge = this.#declaring<Gauge>("gauge", () => new ValueSeries());
   readonly summary = this.#declaring<Summary>("summary", () => new SummarySeries());
-  /** A summary, and the same values as a histogram beside it. */
+  /** Declares a summary whose values are also exported as a histogram. */
   readonly histogram = this.#declaring<Summary>(
     "summary",
     () => new SummarySeries(),
@@ -46,11 +46,12 @@ export class MetricRegistry {
   );
 
   /**
-   * A summary whose maximum is printed as both `1` and `1.0`, since Restate's dashboards use both.
+   * Declares a summary that exports its maximum as both `quantile="1"` and `quantile="1.0"`, since
+   * Restate's dashboards use both.
    */
   readonly poolSummary = this.#declaring<Summary>("summary", () => new SummarySeries(["1", "1.0"]));
 
-  /** A family whose values are read when they are printed. */
+  /** Declares a metric family whose values come from a callback at scrape time. */
   read(type: "counter" | "gauge", name: string, help: string, labels?: readonly string[]) {
     const family = new CallbackFamily(describe(type, { name, help, labels }));
     this.#add(family);
@@ -65,7 +66,7 @@ export class MetricRegistry {
     return this.read("counter", name, help, labels);
   }
 
-  /** Adds values that are read when they are printed. */
+  /** Registers a metric family that supplies its own samples at scrape time. */
   observe(collectable: FamilyDescription & Pick<Collectable, "samples">): void {
     const { name, help, type, labels } = collectable;
     this.#add({ name, help, type, labels, samples: () => collectable.samples(), rotate: () => {} });
@@ -106,7 +107,7 @@ export class MetricRegistry {
   }
 }
 
-/** Declares a metric, or with labels a family of them. */
+/** A function that declares a single metric, or a metric family if it is given label names. */
 interface Declare<Metric extends object> {
   (name: string, help: string): Metric;
   (name: string, help: string, labels: readonly string[]): MetricFamily<Metric>;

@@ -1,7 +1,7 @@
 /**
- * Turns a call into an invocation, for every way in: chooses its id, retention, limit and group.
- * The target is resolved separately, since the ingress refuses a bad target before it reads the
- * body.
+ * Turns a call from any entry point into an invocation: chooses its id, retention, limit and call
+ * group. The target is resolved separately, since the ingress refuses a bad target before it reads
+ * the body.
  */
 import {
   bucketOfGroup,
@@ -23,7 +23,7 @@ import { WAYS_IN, type WayIn } from "./ways-in.ts";
 
 /** The key and scope that select an instance of a service. */
 export interface ServiceInstanceKey {
-  /** Undefined if and only if the service is a plain one. */
+  /** The key of the virtual object or workflow. Undefined for all other services. */
   readonly key: string | undefined;
   readonly scope: string | undefined;
 }
@@ -48,8 +48,8 @@ interface IncomingCall extends GroupedCall {
 /** A call whose contents are not encrypted yet. Its limit key has passed `checkLimitKey`. */
 export interface NewCall extends IncomingCall, IdDetails {
   /**
-   * Selects the partition if the call's id is not determined otherwise. Without it, the call's
-   * group or a random bucket does.
+   * The hash bucket that selects the partition, if nothing else determines the call's id. Defaults
+   * to the bucket of the call group, or a random one.
    */
   readonly bucket?: number;
 }
@@ -59,8 +59,8 @@ export interface CallTerms {
   readonly retention: Retention;
   readonly flow: CallFlow | undefined;
   /**
-   * The reason to refuse the call. If no caller can be notified, the call's limit or group refuses
-   * it.
+   * The reason to refuse the call, if it is invalid. If there is no caller to notify now, the
+   * call's limit or call group refuses it later.
    */
   readonly problem: string | undefined;
 }
@@ -77,7 +77,10 @@ export function buildCall(entry: HandlerEntry, call: NewCall, sources: IdSources
   return { id, isFresh, idempotencyKey, retention, flow: found?.flow, problem: found?.problem };
 }
 
-/** Builds everything but the id, for schedules and restarts, whose ids derive from their origin. */
+/**
+ * Computes a call's retention and flow control, but no id. Used by schedules and restarts, which
+ * derive their own ids.
+ */
 export function buildTerms(
   entry: HandlerEntry,
   call: IncomingCall,
@@ -94,6 +97,7 @@ function readFlow(entry: HandlerEntry, call: IncomingCall): CallFlowResult | und
   const found = declared && withGroup(declared, entry, call);
   const { refusable } = WAYS_IN[call.wayIn];
   if (refusable === "until-start" || !entry.allowsWaits()) return found;
-  // A call without flow metadata needs `refusable` too, since its scope may have a rule.
+  // Set `refusable` even if the handler declares no flow control, since a rule may limit the call's
+  // scope.
   return { flow: { cost: [], ...found?.flow, refusable }, problem: found?.problem };
 }

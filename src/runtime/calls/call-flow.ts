@@ -28,9 +28,12 @@ export type ReportUnreadable = (
 /** The parts of a handler that flow control needs. */
 export interface FlowSource {
   readonly flow: HandlerFlow | undefined;
-  /** Whether all nodes can read what flow control stores. */
+  /** Whether all nodes run a version that can read stored flow control data. */
   allowsFlow(): boolean;
-  /** Whether all nodes support leases, with which every call acquires its scope's limit first. */
+  /**
+   * Whether all nodes support flow control leases. With leases, every call acquires its scope's
+   * limit before other limits.
+   */
   allowsWaits(): boolean;
   readonly reportUnreadable: ReportUnreadable;
 }

@@ -1,4 +1,7 @@
-/** Reads the group of a call. This must happen before its contents are encrypted. */
+/**
+ * Determines the call group (debounce, batch or singleton) of a call. This must happen before the
+ * call's contents are encrypted.
+ */
 import { readField, type Template, type TemplateInput } from "#core/model/flow/call-template";
 import {
   BATCH_BYTES_MAX,
@@ -13,21 +16,22 @@ import { countJsonItems } from "#core/model/json/json-scan";
 import { keysWithin, type TokenRestrictions } from "#security/permissions/token-restrictions";
 import type { CallFlowResult, FlowSource, ReportUnreadable } from "./call-flow.ts";
 
-/** The parts of a call that decide which group it is in. */
+/** The fields of a call that determine its call group (debounce, batch or singleton). */
 export type GroupedCall = Pick<InvocationRequest, "target" | "limitKey" | "headers" | "payload"> & {
   /** The restrictions of the caller's token. Calls from handlers and schedules have none. */
   readonly tokenLimits?: TokenRestrictions | undefined;
 };
 
 /**
- * A batch joins its JSON lists as bytes, so invalid UTF-8 and byte order marks must be rejected.
+ * A decoder that lets neither invalid UTF-8 nor a byte order mark pass as JSON, since a batch
+ * concatenates its calls' JSON lists as bytes.
  */
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
- * Adds the group to the result of `findFlow`, if the handler combines calls. A call that lacks a
- * value for the group's name gets no group and runs alone. Otherwise unrelated callers would share
- * a result.
+ * Adds the call group (debounce, batch or singleton) to a call's flow control, if the handler
+ * declares one. If the template for the group's name finds no value, the call runs alone, so that
+ * unrelated callers do not share a result.
  */
 export function withGroup(
   found: CallFlowResult,
@@ -38,23 +42,26 @@ export function withGroup(
   const { policy, name } = source.flow.group;
   const isBatch = policy.mode === "batch";
   const items = isBatch ? lengthOf(payload) : undefined;
-  // The group would refuse such a call too, but only a waiting caller would see that refusal.
+  // Refuse a batch call whose input is not a JSON list. The batch would refuse it later, but only a
+  // waiting caller would see that.
   const problem = found.problem ?? (isBatch && items === undefined ? NO_LIST_PROBLEM : undefined);
   const input = { key: target.key, scope: target.scope, headers, payload };
   const fields = name && readName(name, input, source.reportUnreadable);
   if (name !== undefined && fields === undefined) return { flow: found.flow, problem };
   const hasKey = name?.some((part) => typeof part !== "string" && part.kind === "key") === true;
-  // A named singleton keeps the group id that it had in format 5, since its call may run forever.
+  // Named singletons are excluded here, so that their group id stays as in storage format 5: a call
+  // from that format may run forever.
   const staysInKey = isBatch || name === undefined || (hasKey && policy.mode === "debounce");
   const isOfKey = (staysInKey && isExclusive(target) && source.allowsWaits()) || undefined;
   const key = isOfKey || (name === undefined && !isWorkflowRun(target)) ? target.key : undefined;
   const kind = policy.mode === "debounce" ? "debounce" : "singleton";
-  // The calls of a group get each other's results and cancel each other, except in mode `refuse`.
-  // So if a group spans keys, a token that is restricted to some keys shares it only with tokens
-  // for the same keys.
+  // Calls in a call group share results and cancel each other, except in mode `refuse`. So if the
+  // group spans object keys, a caller whose token is restricted to some keys is grouped only with
+  // callers that have the same keys.
   const spansKeys = key !== target.key && !hasKey && policy.mode !== "refuse";
   const keys = spansKeys ? keysWithin(tokenLimits, target) : undefined;
-  // One invocation runs a whole batch, and it has one key and counts against one limit.
+  // A batch's id includes the key and the limit, since the one invocation that runs the batch has
+  // only one of each.
   const id = isBatch
     ? groupIdOf(target, ["batch", fields, found.flow.limit, limitKey])
     : groupIdOf({ ...target, key }, keys ? [kind, fields, keys] : [kind, fields]);
@@ -63,7 +70,8 @@ export function withGroup(
 }
 
 /**
- * Returns the parts unjoined, or "{$.a}{$.b}" would put "1", "23" and "12", "3" in the same group.
+ * Evaluates the template for a call group's name, or returns undefined if a value is missing. The
+ * parts stay separate: joined, "1", "23" and "12", "3" would name the same group.
  */
 function readName(
   name: Template,
@@ -78,8 +86,8 @@ function readName(
 }
 
 /**
- * Returns the length of a JSON list. A list that is too large to share a batch cannot corrupt other
- * calls' input, so it is only scanned, not parsed.
+ * Returns the length of a JSON list, or undefined if the payload is not one. A payload that is too
+ * large to share a batch is only scanned, not parsed, since it cannot corrupt other calls' input.
  */
 function lengthOf(payload: Uint8Array): number | undefined {
   if (payload.length > BATCH_BYTES_MAX) return countJsonItems(payload);

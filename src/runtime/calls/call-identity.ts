@@ -18,7 +18,7 @@ import {
 /** The parts of a call that decide its id. */
 export interface IdDetails {
   readonly target: InvocationTarget;
-  /** Ignored for the run of a workflow, which its key identifies. */
+  /** Ignored for a workflow run, since the workflow key already identifies the run. */
   readonly idempotencyKey: string | undefined;
   /**
    * Whether the caller may miss the outcome. A call without an idempotency key then gets a
@@ -46,7 +46,7 @@ export interface IdSources {
 /** Lets a node choose ids in partitions that it leads, so that calls need not be forwarded. */
 export interface LocalBucketSource {
   /**
-   * Returns one byte for each bucket of a plain service: 1 if this node leads the bucket's
+   * Returns one byte per hash bucket of an unkeyed service: 1 if this node leads the bucket's
    * partition. Returns undefined if the service's next call may go to any partition.
    */
   localBuckets(service: string): Uint8Array | undefined;
@@ -86,7 +86,8 @@ export function identifyCall(
 }
 
 /**
- * Tries to find an id in a partition that this node leads, before the call goes to another node.
+ * Maximum of tries to generate an id in a partition that this node leads. After that, the call goes
+ * to another node.
  */
 const LOCAL_TRIES_MAX = 64;
 
@@ -99,7 +100,8 @@ function chooseBucket(random: Random, localBuckets: Uint8Array | undefined): num
 }
 
 /**
- * Varies the key's last two digits until it maps to a local bucket. If none does, returns the key.
+ * Varies a generated idempotency key's last two digits until it hashes to a partition that this
+ * node leads. If none does, returns the key unchanged.
  */
 function keyInLocalBucket(key: string, localBuckets: Uint8Array): string {
   if (localBuckets[serviceBucketOf(key)] === 1) return key;

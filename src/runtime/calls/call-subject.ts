@@ -13,7 +13,7 @@ export type CallSubject =
   | {
       readonly kind: "idempotent-request";
       readonly service: string;
-      /** Undefined if and only if the service is a plain one. */
+      /** The key of the virtual object or workflow. Undefined for all other services. */
       readonly key: string | undefined;
       readonly handler: string;
       readonly idempotencyKey: string;
@@ -37,7 +37,8 @@ function runIdOf({ workflow, key, scope }: CallSubject & { readonly kind: "workf
 function requestIdOf(subject: CallSubject & { readonly kind: "idempotent-request" }) {
   const { service, handler, key, scope, idempotencyKey } = subject;
   const serviceType = key === undefined ? "service" : "virtual-object";
-  // The types affect the id only by saying that this is not a workflow run.
+  // The exact service and handler types do not affect the id, as long as they do not describe a
+  // workflow run.
   const target = { serviceType, handlerType: "shared", service, handler, key, scope } as const;
   return deriveInvocationId({ target, idempotencyKey });
 }

@@ -12,7 +12,9 @@ const DEFAULT_CONTENT_TYPE = "application/json";
 /** A handler, with everything that the ingress derives from its registration. */
 export interface HandlerEntry extends FlowSource {
   readonly resolved: ResolvedHandler;
-  /** Target of a plain service without a scope, which is the same for every call. */
+  /**
+   * The target without key and scope. All unscoped calls to an unkeyed service share this object.
+   */
   readonly plainTarget: InvocationTarget;
   readonly retention: Retention;
   readonly retentionWithKey: Retention;

@@ -9,11 +9,11 @@ import type { AttachTarget, CallRequest } from "#core/service-protocol/index";
 import type { SchemaView } from "#runtime/schema/index";
 import { scopeRuleOf } from "#runtime/schema/scope-rule";
 
-/** The error message for a confined handler that names another scope. */
+/** The error message for a handler that is confined to its own scope but names another. */
 export const CONFINED_PROBLEM = "the service is confined to the scope of its call (stet.scope)";
 
 /**
- * Returns true if a confined handler names a scope other than its own.
+ * Returns true if the handler is confined to its own scope, and its command names another scope.
  * @param named scopes in the command: `undefined` names none, and "" means outside all scopes
  */
 export function leavesScope(caller: CallingHandler | undefined, ...named: unknown[]): boolean {
@@ -21,16 +21,17 @@ export function leavesScope(caller: CallingHandler | undefined, ...named: unknow
   return named.some((scope) => scope !== undefined && scope !== (caller.target.scope ?? ""));
 }
 
-/** Returns the name of a stream in a scope. Strips only this scope's prefix from the key. */
+/** Returns a stream's name without the prefix `@scope/`. The prefix of any other scope is kept. */
 export function nameInScope(key: string, scope: string | undefined): string {
   const prefix = `@${scope}/`;
   return scope !== undefined && key.startsWith(prefix) ? key.slice(prefix.length) : key;
 }
 
 /**
- * Returns the stream that a call of `stet.streams` addresses, or a problem that quotes nothing from
- * the call. The key may name the scope, since not every SDK can set a scope on its generic call.
- * The key of a confined handler may not, since keys are often built from user input.
+ * Returns the stream that a call of `stet.streams` addresses, or an error message without user
+ * data. The call's key may include the scope, since not every SDK can set a scope on its generic
+ * call. A handler that is confined to its own scope cannot do that, since keys are often built from
+ * user input.
  */
 export function streamOfCall(
   { key, scope: named }: CallRequest,

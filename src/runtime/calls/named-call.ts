@@ -12,7 +12,10 @@ export interface NamedCall {
   readonly startMs: number | undefined;
 }
 
-/** The checks of the ingress, for payloads that enter a journal without a call. */
+/**
+ * The ingress's checks of payload size and handler input, for payloads that reach a journal by
+ * another path than a call.
+ */
 export interface PayloadRules {
   /** @throws ServerError `PAYLOAD_TOO_LARGE` */
   checkSize(payload: Uint8Array): void;

@@ -9,7 +9,10 @@
 export interface RecordLimits {
   readonly records: number;
   readonly bytes: number;
-  /** Refusals that the source has not read yet. Some sources send all records before they read. */
+  /**
+   * Maximum of refusals that the source has not read yet. Some sources send all their records
+   * before they read any response.
+   */
   readonly refusals: number;
 }
 
@@ -50,11 +53,17 @@ export class RecordStream<Refusal> {
   readonly #lastOfKey = new Map<string, Promise<void>>();
   #bytes = 0;
   #committedOffset: number | undefined;
-  /** A sender repeats every uncommitted record, so it hears only of committed refusals. */
+  /**
+   * Refused records to report. Only those at or below the committed offset are reported, since the
+   * source resends all later records.
+   */
   #refused: Entry<Refusal>[] = [];
   #hasUpdates = false;
   #isEnded = false;
-  /** The reason why further records are not accepted. `isCut` is set once a record was dropped. */
+  /**
+   * Set when the stream stops accepting records, with the reason. `isCut` is true once it has
+   * dropped a record for that reason.
+   */
   #stop: { readonly error: unknown; isCut: boolean } | undefined;
   #failure: { readonly error: unknown } | undefined;
   #onChange: (() => void)[] = [];
@@ -135,7 +144,10 @@ export class RecordStream<Refusal> {
     }
   }
 
-  /** @throws the error that stopped the stream */
+  /**
+   * Returns true if the source has ended, and all its records are done and reported.
+   * @throws the error that stopped the stream
+   */
   #isOver(): boolean {
     if (this.#hasUpdates) return false;
     if (this.#failure !== undefined) throw this.#failure.error;

@@ -48,7 +48,8 @@ export function resolveCallee(
     const { flow, problem } = buildTerms(entry, contents, { hasIdempotencyKey: true });
     return { flow, problem };
   };
-  // In format 5, any record may start waiting calls, which use the flow that was read last.
+  // In storage format 5, any log record may start the schedule's waiting calls, with the flow
+  // control that was read last. So always read it.
   if (!allows(format, "read-firings")) return { ...callee, flow: read(dueMs ?? 0).flow };
   return {
     ...callee,

@@ -12,9 +12,9 @@ interface WayInRules {
   readonly title: string;
   /**
    * The latest point at which a limit may refuse the call.
-   * - `until-start`: the sender can read the result of each call, so it finds a late refusal there.
-   * - `on-arrival`: the sender gets one response per record. A confirmed record waits.
-   * - `never`: the partition cannot respond for a single record, so every record waits.
+   * - `until-start`: until the call starts, since the sender sees the refusal as the call's result.
+   * - `on-arrival`: only in the response to the ingested record. Once confirmed, the call waits.
+   * - `never`: the partition cannot respond for a single ingested record, so every call waits.
    *
    * With the last two, `RecordGate` refuses in advance the records that waiting cannot help.
    */

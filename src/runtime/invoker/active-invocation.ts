@@ -58,7 +58,7 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   /** The phase that `status` showed when the invocation ended. */
   #lastPhase: InvokerStatus["phase"] | undefined;
   #hidesFailures = false;
-  /** Reports that the partition has not yet confirmed as applied. */
+  /** Number of event reports sent to the partition that it has not yet confirmed as applied. */
   unappliedReports = 0;
 
   /** Attempts so far, the current one included. */
@@ -67,7 +67,7 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   budgetUsed = 0;
   /** Failed attempts since the last journal entry was stored. */
   failuresSinceEntry = 0;
-  /** True from a failed attempt until a later attempt makes progress beyond it. */
+  /** True from a failed attempt until a later attempt gets past the point of that failure. */
   isFailing = false;
   /** Start time of the first attempt in the current series of failures. */
   failingSinceMs: number | undefined;
@@ -82,21 +82,31 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   /** Flow control state. Undefined unless the invocation is under a limit. */
   limits: InvocationLimits | undefined;
   /**
-   * True if the invocation kept its limits' slots after its last failure, since the retry was near.
+   * True if the invocation kept its concurrency slots after its last failure, since the retry was
+   * due soon.
    */
   keepsLimitSlots = false;
-  /** An open stream whose calls are still held in `pendingCalls`; see `late-grants.ts`. */
+  /**
+   * Set to the open stream while operations on it are buffered in `pendingCalls`, until this node
+   * has confirmed that it still leads; see `late-grants.ts`.
+   */
   heldStream: AttemptStream | undefined;
 
   /** Number of journal entries when the current attempt began. */
   journalLength = 0;
-  /** True while the first attempt is delayed; see `RepeatedSuspensions`. */
+  /**
+   * True while the first attempt is delayed, as for an invocation that keeps suspending without
+   * progress; see `RepeatedSuspensions`.
+   */
   isHeldBack = false;
 
   stream: AttemptStream | undefined;
   /** The trace of the current attempt, if the node exports traces. */
   trace: AttemptTrace | undefined;
-  /** The trial of the current attempt, if a gradual release compares its outcome. */
+  /**
+   * Records the current attempt's outcome for a gradual release (canary). Undefined if no release
+   * counts the attempt.
+   */
   trial: Trial | undefined;
   /** The trace context of the last attempt, for the deployment and the log. */
   traceParent: string | undefined;
@@ -140,7 +150,7 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
     return this.host.partitionId;
   }
 
-  /** Called by `SlotQuota`. */
+  /** Starts an attempt. `SlotQuota` calls this when it grants the slot. */
   start(): void {
     this.#driver.startAttempt(this);
   }
@@ -167,7 +177,10 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
     this.phase = "over";
   }
 
-  /** Passes the handler's events to the attempt's trace and trial. */
+  /**
+   * Passes the handler's events to the attempt's trace, and to the gradual release that counts the
+   * attempt.
+   */
   noteEvents(events: AttemptEvent[]): void {
     this.trace?.note(events);
     this.trial?.note(events);
@@ -204,7 +217,8 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
 
   #printedPhase(): InvokerStatus["phase"] {
     if (this.holdsSlot) return "running";
-    // It waits for its limits without a known failure, as after a change of leader.
+    // An invocation that waits for its limits without a known failure, as after a leader change,
+    // shows as ready.
     if (this.limits?.isAsking === true && this.lastFailure === undefined) return "ready";
     return this.phase === "ready" || this.phase === "following" ? "ready" : "backing-off";
   }

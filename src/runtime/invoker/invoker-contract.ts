@@ -21,16 +21,22 @@ export interface InvocationHandover {
   readonly invocationId: InvocationId;
   readonly token: AttemptToken;
   readonly target: InvocationTarget;
-  /** The pinned deployment, only for counting. An attempt reads the pin from the store. */
+  /**
+   * The pinned deployment, used only to count invocations per deployment. An attempt reads the
+   * pinned deployment from the store.
+   */
   readonly pinnedId?: DeploymentId | undefined;
   /** The grant with which the invocation's limits admitted it. */
   readonly grant?: LimitGrant;
   /**
-   * True if the invocation is under a limit and ran under an earlier leader. Its next attempt then
-   * needs a grant, like a retry.
+   * True if the invocation is under a flow control limit and ran under an earlier leader. The limit
+   * must then admit its next attempt, as for a retry.
    */
   readonly mustAsk?: boolean;
-  /** True if the invoker had left the invocation in the store, and a scan pass has found it. */
+  /**
+   * True if the invoker had no capacity for the invocation earlier, and a scan of the partition's
+   * store hands it over again.
+   */
   readonly isFromPass?: boolean;
 }
 
@@ -48,19 +54,20 @@ export interface AttemptInput {
   readonly createdAtMs: number;
   /** The time at which the invocation first ran. */
   readonly runningAtMs?: number;
-  /** Undefined unless the invocation runs for a group. */
+  /** The call group (debounce, batch or singleton) for which the invocation runs, if any. */
   readonly group?: Pick<CallGroup, "mode" | "parts"> | undefined;
   /**
    * The random seed of the journal that the invocation continues. If undefined, it derives its own.
    */
   readonly randomSeed?: Uint64Halves | undefined;
   /**
-   * The id shown to the handler instead of the invocation's own: that of an event that is resent.
+   * The invocation id that the handler sees instead of the real one. A resent event keeps its first
+   * id this way.
    */
   readonly shownId?: InvocationId | undefined;
   /**
-   * The owner of the contents, passed back with each report. Undefined if the target's scope
-   * determines it.
+   * Says how to encrypt the attempt's events, and is passed back with each report of them.
+   * Undefined if the target's scope is enough for that.
    */
   readonly owner?: ContentOwner | undefined;
 }
@@ -70,7 +77,7 @@ export interface EagerState {
   readonly entries: readonly (readonly [key: string, value: Uint8Array])[];
   /** True if entries may be missing. */
   readonly partial: boolean;
-  /** True if the size limit left some out. */
+  /** True if entries were left out because of the size limit. */
   readonly isCut?: boolean;
 }
 
@@ -109,13 +116,13 @@ export interface InvokerHost {
    */
   confirm?(): Promise<void> | undefined;
   /**
-   * Returns those of the given waiting invocations that must free their slots in a limit. Never
-   * rejects.
+   * Returns those of the given idle invocations that must suspend to free their slots in a
+   * concurrency limit. Never rejects.
    */
   findInTheWay(invocationIds: readonly InvocationId[]): Promise<ReadonlySet<InvocationId>>;
   /**
-   * Called when the invoker begins to leave invocations in the store. The host then scans for them
-   * in passes.
+   * Called when the invoker's queues are full, so that further invocations wait only in the
+   * partition's store. The host then scans for them and hands them over again.
    */
   onLeftInStore?(): void;
   /**
@@ -175,7 +182,7 @@ export interface Invoker {
 /** The invoker's view of an invocation; times are milliseconds since the Unix epoch. */
 export interface InvokerStatus {
   readonly phase: "running" | "backing-off" | "ready";
-  /** Attempts since the invocation was last handed over; 1 during the first. */
+  /** Attempts since the invoker last received the invocation; 1 during the first. */
   readonly retryCount: number;
   readonly lastStartAtMs: number | undefined;
   readonly nextRetryAtMs: number | undefined;

@@ -16,7 +16,7 @@ export interface FinishedAttempt {
   readonly isTransient: boolean;
   readonly invocationId: InvocationId;
   readonly deploymentId: DeploymentId | undefined;
-  /** Number of the attempt since the handover, from 1. */
+  /** Number of the attempt since the invoker received the invocation, from 1. */
   readonly attempt: number;
   /** The cause, if the attempt failed. */
   readonly cause: AttemptFailure | undefined;
@@ -24,7 +24,7 @@ export interface FinishedAttempt {
 
 /** Receives the invoker's events, for metrics. Callbacks must be cheap and must not throw. */
 export interface InvokerObserver {
-  /** An invocation was handed over. */
+  /** Called when a partition hands an invocation to the invoker. */
   onEnqueued?(partitionId: number): void;
   onSlotAcquired?(): void;
   onSlotReleased?(): void;

@@ -34,15 +34,17 @@ export interface InvokerOptions {
   readonly protocolVersionMax?: number;
   /** By default, all features are enabled. */
   readonly features?: FlowFeatures;
-  /** Without it, handlers cannot use streams and links. */
+  /**
+   * Parses calls of built-in services. Without it, handlers cannot use streams and signed links.
+   */
   readonly builtIn?: BuiltInCalls | undefined;
   /**
    * Keeps handlers' calls in partitions that this node leads. If omitted, they go to any partition.
    */
   readonly partitions?: LocalBucketSource;
   /**
-   * True if the owner calls `reportApplied` for every report. The invoker then pauses reading for
-   * slow partitions.
+   * True if the node calls `reportApplied` whenever a partition has applied a report of events. The
+   * invoker then applies backpressure for slow partitions.
    */
   readonly countsAppliedReports?: boolean;
   readonly observer?: InvokerObserver;

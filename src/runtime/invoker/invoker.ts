@@ -52,7 +52,7 @@ import { FailureLog } from "./retries/failure-log.ts";
 import { Outages } from "./retries/outages.ts";
 import { RepeatedSuspensions } from "./retries/repeated-suspensions.ts";
 
-/** Maximum of running handlers that are reported to a new leader. It does not wait for others. */
+/** Most running handlers that are reported to a new leader, which waits only for those. */
 const BUSY_HANDLERS_MAX = 10_000;
 
 /** Interval between two checks of whether an invocation suspected of a crash can run alone. */
@@ -187,7 +187,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     return active.limits;
   }
 
-  /** Also checks with the host, since a rule may have been added after the handover. */
+  /** True if a limit applies. Also checks the partition's rules, which may have changed. */
   #isLimited({ limits, host, target }: ActiveInvocation): boolean {
     return limits !== undefined || host.isLimited(target);
   }
@@ -230,7 +230,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     entryIndex: number,
     entry: JournalEntry,
   ): void {
-    // An invocation that was held back because its journal did not change can start now.
+    // The journal has changed, so an invocation delayed for lack of progress can start now.
     if (this.#find(invocationId, token)?.isHeldBack === true) this.retryNow(invocationId);
     else this.#onStream(invocationId, token, (stream) => stream.notify(entryIndex, entry));
   }
@@ -320,7 +320,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   retryNow(invocationId: InvocationId): boolean {
     const active = this.#wake(invocationId);
     if (active?.phase === "recording") {
-      // The retry still waits until the failure is stored, but no longer.
+      // Skip the backoff. The retry starts as soon as the failure is stored.
       active.nextRetryAtMs = this.#options.clock.nowMs();
       active.unreachableAtMs = undefined;
       return true;
@@ -422,7 +422,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   #retry(active: ActiveInvocation): void {
     this.#deadlines.cancel(active);
     active.unreachableAtMs = undefined;
-    // An invocation that was held back still has its unused grant.
+    // An invocation whose first attempt was only delayed is already admitted by its limits.
     const mustAsk = !active.isHeldBack && this.#isLimited(active);
     active.isHeldBack = false;
     active.nextRetryAtMs = undefined;
@@ -469,7 +469,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#noteRepetition(active, stream, outcome);
     if (outcome.kind === "failed") {
       active.failuresSinceEntry = stream.hasProgress ? 1 : active.failuresSinceEntry + 1;
-      // A delay from a proxy, or a limit that may back off, overrides the policy for each retry.
+      // A proxy's requested delay, or a flow control limit's backoff, overrides the policy.
       const followsPolicy = outcome.retryDelayMs === undefined && !this.#isLimited(active);
       if (stream.isUnreachable) active.unreachableAtMs = this.#options.clock.monotonicMs();
       else if (stream.isGatewayError) this.#outages.noteGatewayError(active, followsPolicy);

@@ -49,7 +49,8 @@ export interface NodeInvoker extends Invoker {
    */
   attempts(partitionId?: number): Iterable<TrackedAttempt>;
   /**
-   * Drops the failure details of destroyed scopes, and lets their invocations end without backoff.
+   * Drops the failure details of invocations whose scope's encryption key was destroyed, and lets
+   * them end without backoff.
    */
   forgetContents(isDestroyed: IsScopeKeyDestroyed): void;
   /** Returns the current counts of running and waiting invocations. */

@@ -22,9 +22,15 @@ export interface InvokerLimits {
    * the stream is reset, and another attempt may start.
    */
   readonly drainTimeoutMs: number;
-  /** Invocations that wait for one unreachable deployment as objects; further ones are parked. */
+  /**
+   * Invocations that wait for one unreachable deployment as full objects. Further ones are parked
+   * as compact rows.
+   */
   readonly unparkedMax: number;
-  /** Invocations of a service that are parked or wait for a slot; more stay in the store. */
+  /**
+   * Invocations of a service that wait in memory, for a slot or an unreachable deployment. Further
+   * ones stay in the partition's store.
+   */
   readonly waitingMax: number;
 }
 

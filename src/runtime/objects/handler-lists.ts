@@ -19,7 +19,10 @@ const TERMINAL: ReadonlySet<ErrorCode> = new Set([
   "KEY_DESTROYED",
 ]);
 
-/** The call starts no invocation: its command and its result reach the journal in one record. */
+/**
+ * Creates the built-in service `stet.objects`, with which handlers list objects. A call starts no
+ * invocation: its command and its result reach the journal in one log record.
+ */
 export function handlerLists(lists: Pick<ObjectLists, "list">): BuiltInCalls {
   return (request, { isSend, caller }) => {
     const { handler, key, limitKey, idempotencyKey } = request;

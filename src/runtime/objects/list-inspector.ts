@@ -1,4 +1,7 @@
-/** The inspector with which a partition's leader computes its part of a list of objects. */
+/**
+ * The query handler (an inspector) with which a partition's leader computes its part of a listing
+ * of virtual objects.
+ */
 import type { Clock } from "#base/clock";
 import { ServerError } from "#core/errors/index";
 import { UNREADABLE_INDEX_VALUE } from "#core/model/services/object-settings";
@@ -17,7 +20,10 @@ export const LIST_INSPECTOR = "objects.list";
 const MEBIBYTE = 1024 * 1024;
 const ENCRYPTED_ROWS_MAX = 100_000;
 const ENCRYPTED_BYTES_MAX = 64 * 1024 * 1024;
-/** Bounds on the state that a list scans in one partition, in a cluster that encrypts. */
+/**
+ * With encryption, a listing scans the state instead of an index. These are the bounds of that scan
+ * in one partition.
+ */
 export const ENCRYPTED_SCAN = { rowsMax: ENCRYPTED_ROWS_MAX, bytesMax: ENCRYPTED_BYTES_MAX };
 /** Bounds on the scan while an index is built. Beyond them, the list uses the incomplete index. */
 const BUILDING_SCAN = { rowsMax: 5_000, bytesMax: 8 * MEBIBYTE };
@@ -68,7 +74,8 @@ export function listInspector(options: ListInspectorOptions): Inspector {
         unreadable: await findUnreadable(context, query),
       };
     });
-    // The index definition may have changed during the read, and removed entries.
+    // A field may have been dropped from the index during the read, with its entries. The result is
+    // then incomplete.
     const isIntact = service.fields.every(({ number }) =>
       serviceNow()?.fields.some((field) => field.number === number),
     );

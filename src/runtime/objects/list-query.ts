@@ -22,13 +22,14 @@ export interface FieldFilter extends IndexBounds {
 
 export interface PartitionListQuery {
   readonly service: string;
-  /** A scope, `NO_SCOPE` or `ALL_SCOPES`. */
+  /** The scope whose objects are listed, or `NO_SCOPE` for unscoped objects, or `ALL_SCOPES`. */
   readonly space: string;
   /**
-   * The sources of the values to return for each object, including those of `filters` and `order`.
+   * The indexed fields to return for each object, each as its state key and JSON path. Includes the
+   * fields of `filters` and `order`.
    */
   readonly sources: readonly string[];
-  /** At most one filter per source. */
+  /** The conditions that objects must meet, at most one per indexed field. */
   readonly filters: readonly FieldFilter[];
   /** The field to sort by, and the range of positions in it that the page may cover. */
   readonly order: FieldFilter;
@@ -39,14 +40,17 @@ export interface PartitionListQuery {
 export interface FoundObject {
   readonly position: string;
   readonly instance: string;
-  /** In the order of the sources. */
+  /** The object's field values, in the order of the query's `sources`. */
   readonly values: readonly IndexValue[];
 }
 
 export interface PartitionListResponse {
   /** The matching objects, in the query's order. */
   readonly found: readonly FoundObject[];
-  /** The last position that was examined. Missing if nothing follows it. */
+  /**
+   * The last position in sort order that the partition examined. Missing if the partition has
+   * nothing after it.
+   */
   readonly frontier?: string | undefined;
   /** With `building`, the index still lacks a field, but the response is correct. */
   readonly state: "complete" | "building" | "incomplete" | "too-large";

@@ -58,7 +58,8 @@ export class ObjectLists {
     if (answers.some(({ state }) => state === "too-large")) throw tooLarge();
     const compare = (left: string, right: string) =>
       comparePositions(left, right, query.isDescending);
-    // Beyond the earliest frontier, some partition may have objects that it has not returned.
+    // Return only objects up to the earliest position at which a partition stopped scanning. Beyond
+    // it, that partition may have more objects.
     const [frontier] = answers.flatMap((each) => each.frontier ?? []).sort(compare);
     const certain = answers
       .flatMap(({ found }) => found)

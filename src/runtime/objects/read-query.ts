@@ -72,8 +72,8 @@ export function readQuery(
   const isDescending = sort?.startsWith("-") === true;
   const sortName = sort?.slice(isDescending ? 1 : 0) ?? "key";
   const source = sortName === "key" ? KEY_SOURCE : sourceOf(sortName, fields);
-  // To sort by key, scan an equality filter's entries: they are in key order, and far fewer than
-  // all.
+  // To sort by key, scan the index entries of an equality filter if there is one. They are in key
+  // order, and far fewer than all objects.
   const single = sortName === "key" ? filters.find(isSingleValue) : undefined;
   const whole = single ??
     filters.find((each) => each.source === source) ?? { source, ...EVERYTHING };
@@ -91,7 +91,10 @@ function sourceOf(name: string, fields: readonly IndexField[]): string {
   throw invalid(`The index has no field ${JSON.stringify(name.slice(0, 60))}; it has ${names}`);
 }
 
-/** Merges the filters for each source, since two field names may have the same source. */
+/**
+ * Intersects the filters on the same indexed value, since two field names may refer to the same
+ * state key and path.
+ */
 function joinFilters(filters: readonly FieldFilter[]): readonly FieldFilter[] {
   const joined = new Map<string, FieldFilter>();
   for (const filter of filters) {
@@ -127,14 +130,17 @@ function conditionOf(name: string, how: string, value: unknown): IndexBounds {
   );
 }
 
-/** Whether a text can be used as a prefix. The index stores only the start of a long text. */
+/**
+ * Whether a string can be used in a prefix filter. A long string cannot, since the index stores
+ * only its start.
+ */
 function isPrefix(text: string): boolean {
   return text.length <= TEXT_LENGTH_MAX && asIndexValue(text) === text;
 }
 
 /**
- * Whether the bounds select exactly one value. A whole text has a terminator that a prefix lacks,
- * and a whole number has a fixed length.
+ * Whether the bounds select exactly one value, rather than a prefix. A complete string encoding
+ * ends in a terminator, and a complete number has a fixed length.
  */
 function isSingleValue({ from, to }: IndexBounds): boolean {
   const zero = encodeValue(0);

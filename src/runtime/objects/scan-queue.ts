@@ -3,11 +3,15 @@ import type { Clock } from "#base/clock";
 
 /** Maximum of concurrent scans on a node. */
 const SCANS_MAX = 2;
-/** Time that a scan may wait for other scans of its range. Its caller has probably left by then. */
+/**
+ * Longest time that a scan waits for earlier scans of the same key range. Its caller has probably
+ * timed out by then.
+ */
 const WAIT_MS_MAX = 10_000;
 
 /**
- * Limits concurrent scans of state. Each range runs one at a time, so no tenant can starve another.
+ * Limits the concurrent scans of object state on a node. Scans of the same key range run one at a
+ * time, so no tenant can starve another.
  */
 export class ScanQueue {
   readonly #clock: Pick<Clock, "monotonicMs">;

@@ -78,7 +78,10 @@ export async function scanState(
   return { ...firstPageOf(all, query), unreadable };
 }
 
-/** The rows of a scope share its partition key. */
+/**
+ * Returns the key prefix to scan: that of one scope, whose rows share a partition key, or else the
+ * whole state table.
+ */
 function prefixOf(partitionId: number, space: string): Uint8Array {
   const table = tablePrefix(partitionId, TABLES.state);
   return space === NO_SCOPE || space === ALL_SCOPES ? table : scopePrefix(table, space);

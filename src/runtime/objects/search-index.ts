@@ -23,8 +23,8 @@ import {
 } from "./list-query.ts";
 
 /**
- * Index entries that one request examines in sort order. If they do not fill the page, it has a
- * cursor.
+ * Maximum of index entries that one request examines in sort order. If they do not fill the page,
+ * the response is a short page with a cursor.
  */
 const WALKED_MAX = 10_000;
 /** If a filter leaves at most this many objects, they are read and sorted. */
@@ -78,7 +78,7 @@ export async function searchIndex(
   }
 }
 
-/** Finds one object of the space whose state for one of the filters is not JSON. */
+/** Finds one object in the listed scopes whose state for a filtered field is not valid JSON. */
 export async function findUnreadable(
   context: IndexSearchContext,
   query: PartitionListQuery,
@@ -149,8 +149,8 @@ async function readObjects(
   const orderAt = query.sources.indexOf(query.order.source);
   return instances.flatMap((instance, i) => {
     const row = new Map(rows[i]);
-    // While a field's index is being built, an object without it is left out, not shown with
-    // `null`.
+    // While a field's index is being built, leave out an object whose value is not indexed yet,
+    // rather than show it with `null`.
     const values = numbers.map((number) => row.get(number ?? 0));
     if (!values.every((value) => value !== undefined) || !matchesFilters(query, values)) return [];
     const position = positionOf(values[orderAt] ?? null, instance);

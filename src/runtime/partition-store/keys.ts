@@ -103,7 +103,10 @@ export function noteKey(partitionId: number, index: number): Uint8Array {
 /** Reads the log index from a key made by `noteKey`. */
 export const sequenceOfNote = timeOfKey;
 
-/** Keys of all notes of a partition, without its marker. */
+/**
+ * The key range of a partition's change notes, which record the invocations that each flush
+ * changed.
+ */
 export function noteRange(partitionId: number): {
   readonly start: Uint8Array;
   readonly end: Uint8Array;
@@ -112,14 +115,14 @@ export function noteRange(partitionId: number): {
 }
 
 /**
- * Returns the key of the row that lists a partition's scopes. No log index in a note's key begins
- * with this byte.
+ * Returns the key of the row that lists a partition's scopes. It sorts after all change notes,
+ * which share its prefix.
  */
 export function scopesKey(partitionId: number): Uint8Array {
   return concat(markerKey(partitionId), Uint8Array.of(1));
 }
 
-/** Keys of all rows of a partition, without its marker. */
+/** The key range of all tables of a partition, without the partition marker row. */
 export function partitionRange(partitionId: number): {
   readonly start: Uint8Array;
   readonly end: Uint8Array;

@@ -88,7 +88,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
   /** Kept outside the metadata row until a flush, since every record changes it. */
   #appliedIndex = 0;
   #writtenIndex = 0;
-  /** True from the rollback of a record until it is applied again with the rows that it missed. */
+  /** True while a log record that was undone after a cache miss waits to be applied again. */
   #isRecordWaiting = false;
 
   /** Opens the tables, and loads those that stay in memory. */
@@ -223,7 +223,10 @@ export class PartitionStore implements PartitionState, RecordObservers {
     return error instanceof MissSignal ? error.missing : undefined;
   }
 
-  /** Evicts rows that were not used lately, unless a waiting record may need them. */
+  /**
+   * Evicts rows that were not used lately. Does nothing while a log record waits to be applied
+   * again after a cache miss.
+   */
   trim(): void {
     if (!this.#isRecordWaiting) this.#tables.trim();
   }

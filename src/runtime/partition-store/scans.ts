@@ -172,15 +172,16 @@ export class PartitionTables {
   }
 
   /**
-   * Returns the state that an up-to-date SQL copy would have, or undefined if the partition has no
-   * change notes.
+   * Returns the log index and writing process that identify the stored state, for the SQL copy of
+   * the invocations. Undefined if the partition has no change notes.
    */
   async notedState(): Promise<NotedState | undefined> {
     return readNotedState(this.#reader, this.#partitionId, await this.appliedIndex());
   }
 
   /**
-   * Returns the ids of the invocations written after `since`, or undefined if the notes have a gap.
+   * Returns the ids of the invocations written after `since`, or undefined if the change notes
+   * since then have a gap.
    */
   async changedSince(since: NotedState): Promise<readonly Uint8Array[] | undefined> {
     const appliedIndex = await this.appliedIndex();
@@ -395,7 +396,10 @@ export class PartitionTables {
     }
   }
 
-  /** The sinks that did not fit into the row of the invocation or promise that they wait for. */
+  /**
+   * Yields the pages of waiting callers (sinks) that did not fit into the row of the invocation or
+   * promise that they wait for.
+   */
   async *sinkPages(): AsyncIterable<readonly ResponseSink[]> {
     for await (const [, { sinks }] of this.scan(SINK_PAGES)) yield sinks;
   }

@@ -23,14 +23,14 @@ const TURN_MS = 120;
  */
 const QUOTA = { first: 256, min: 32, max: 1_024, shrinkMax: 0.5, grow: 1.2 };
 /**
- * While this many quotas of records wait for disks or followers, invocations start only at the
- * `TRICKLE` rate. All those records may commit together, and each replica would then apply them in
- * one long event loop iteration.
+ * Invocations start only at the `TRICKLE` rate while the unapplied log records exceed this multiple
+ * of the start quota. Those records may all commit together, and each replica would then apply them
+ * in one long event loop iteration.
  */
 const WINDOW_QUOTAS = 16;
 /**
- * Start rate while the log is behind. The few starts reveal which partitions still work, and bound
- * how long each call waits.
+ * The rate at which invocations start while too many log records are unapplied. These few starts
+ * reveal which partitions still work, and bound how long each call waits.
  */
 const TRICKLE = { count: 4, everyMs: 10 };
 /**
@@ -108,7 +108,8 @@ class OverloadDetector {
     if (length > 0 && this.#passedMs < CHECK_MS) return;
     const count = length > 0 ? (this.#started * LONG_MS) / this.#passedMs : 0;
     this.#longCount = Math.min(Math.max(count, LONG_COUNT_MIN), WAITING_MAX);
-    // Refusals keep the queue just below "long", so the overload ends only below half of that.
+    // During an overload, refusals keep the queue just below `#longCount`. So the overload ends
+    // only when the queue is below half of that.
     if (2 * length < this.#longCount) this.#badChecks = 0;
     else if (length >= this.#length) this.#badChecks++;
     this.#length = length;
@@ -130,12 +131,16 @@ export class Admission {
   readonly #options: AdmissionOptions;
   readonly #calls = new AdmissionQueue();
   /**
-   * Stream records queue separately, so a Kafka backlog neither delays calls nor causes refusals.
+   * Records ingested from sources such as Kafka queue separately, so their backlog neither delays
+   * calls nor causes refusals.
    */
   readonly #records = new AdmissionQueue();
   readonly #overload = new OverloadDetector();
   #quota = QUOTA.first;
-  /** Invocations started from a queue since the quota last changed. Trickle starts do not count. */
+  /**
+   * Invocations started from a queue since the quota last changed, except those started at the
+   * `TRICKLE` rate.
+   */
   #startedCount = 0;
   #isTurnAwaited = false;
   /**
@@ -173,18 +178,20 @@ export class Admission {
   }
 
   /**
-   * Like `enterCall`, for a batch of stream records. Records are never refused, because their
-   * source limits how many are in flight.
+   * Like `enterCall`, for a batch of ingested records. They are never refused, because their source
+   * limits how many are in flight.
    */
   enterRecords(count: number): Promise<void> | undefined {
     return this.#enter(this.#records, count, 0);
   }
 
   #enter(queue: AdmissionQueue, count: number, bytes: number): Promise<void> | undefined {
-    // A queue that has credit is empty, so this caller overtakes no waiter.
+    // While a queue may still start invocations in this iteration, it has no waiters, so this
+    // caller overtakes none.
     if (queue.credit > 0) {
       queue.credit -= count;
-      // Time an iteration only when half the credit is used, which is rare under light load.
+      // Measure the event loop iteration only once half the quota is used, which is rare under
+      // light load.
       if (2 * queue.credit < this.#quota) this.#awaitTurn();
       return undefined;
     }

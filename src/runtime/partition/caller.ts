@@ -27,8 +27,8 @@ export function callerOf(signal: AbortSignal): Caller {
 }
 
 /**
- * Wraps a caller so that its departure is reported `acceptMs` late. By then the leader has accepted
- * the request, so the request need not be resent to another leader.
+ * Wraps a caller so that a disconnect is reported only after `acceptMs`. That gives a leader time
+ * to accept the request. After it, the request is no longer resent to another leader.
  */
 export function withDelayedAbandon(caller: Caller, scheduler: Scheduler, acceptMs: number): Caller {
   return {

@@ -42,10 +42,10 @@ export type PartitionRequest =
       /** True if the id was just generated at random, so nothing can be stored under it. */
       readonly fresh: boolean;
     }
-  /** The reply is `ingested` or `fenced`. */
+  /** Submits a batch of ingested records. The reply is `ingested` or `fenced`. */
   | (IngestBatch & { readonly kind: "ingest" })
   | (ProducerList & { readonly kind: "list-producers" })
-  /** The reply is `streams-written`. */
+  /** Writes a batch to users' streams. The reply is `streams-written`. */
   | (StreamBatch & { readonly kind: "write-streams" })
   | (ImportBatch & { readonly kind: "import-rows" })
   | { readonly kind: "attach-invocation"; readonly invocationId: InvocationId }
@@ -81,16 +81,16 @@ export type PartitionRequest =
       readonly checksState?: boolean | undefined;
       readonly given?: GivenResult | undefined;
       /**
-       * Set by `restrictClient` if the token may use only some keys. These key patterns help
-       * determine the group of the new run.
+       * The key patterns that the caller's token is restricted to, set by `restrictClient`. They
+       * help determine the call group of the restarted invocation.
        */
       readonly tokenLimits?: { readonly keys: readonly string[] } | undefined;
     }
   | { readonly kind: "purge-invocation"; readonly invocationId: InvocationId }
   | { readonly kind: "purge-journal"; readonly invocationId: InvocationId }
-  /** The reply is `result` or `not-completed`. */
+  /** Reads a workflow's promise without waiting. The reply is `result` or `not-completed`. */
   | (PromiseRequest & { readonly kind: "peek-promise" })
-  /** The reply is `done` or `already-completed`. */
+  /** Completes a workflow's promise. The reply is `done` or `already-completed`. */
   | (PromiseRequest & {
       readonly kind: "complete-promise";
       readonly result: InvocationResult;
@@ -203,7 +203,10 @@ export interface InvocationRow {
   readonly idempotencyKey: string | undefined;
   readonly invokedBy: import("#core/model/index").InvokedBy;
   readonly restartedFrom: InvocationId | undefined;
-  /** The run in the same group whose result this invocation took. */
+  /**
+   * The invocation in the same call group (debounce, batch or singleton) whose result this
+   * invocation got.
+   */
   readonly answeredBy?: InvocationId | undefined;
   readonly traceParent: string | undefined;
   readonly completionResult: "success" | "failure" | undefined;
@@ -229,7 +232,10 @@ export interface InvocationRow {
    * back, or the invoker has no free slot.
    */
   readonly waitsFor: "lock" | "limit" | "group" | "slot" | undefined;
-  /** True if the invocation waits for a limit to grant its ticket. It need not have a scope. */
+  /**
+   * True if the invocation has requested capacity from a limit and waits for it. Invocations
+   * without a scope may wait too.
+   */
   readonly hasTicket?: boolean;
   /** The invoker's status. Undefined unless an attempt is running or a retry is pending. */
   readonly attempt: InvokerStatus | undefined;
@@ -340,7 +346,10 @@ export interface PartitionScanner {
   schedules(filter: ScheduleFilter): AsyncIterable<readonly ScheduleStatus[]>;
   streams(filter: ScanFilter): AsyncIterable<readonly StreamRow[]>;
   streamMessages(filter: ScanFilter): AsyncIterable<readonly StreamMessageRow[]>;
-  /** Yields the limit levels that are in use. Yields no page unless the rules use fair turns. */
+  /**
+   * Yields the usage of each active limit path, such as `openai/acme`. Yields no page unless the
+   * rules use fair queueing.
+   */
   limitLevels(): AsyncIterable<readonly LevelUse[]>;
   limitWaits(): AsyncIterable<readonly LimitWaitRow[]>;
   limitHolders(): AsyncIterable<readonly LimitHolderRow[]>;

@@ -84,7 +84,8 @@ export class LogCompaction {
   }
 
   async #compactIfDue(): Promise<void> {
-    // The object store may cover more of the logs than at the last compaction.
+    // Retry first: since the last compaction, snapshots in the object store may have covered
+    // records that were kept for it.
     if (this.#heldBytes > 0) this.#cut();
     const { replicas, compactionBytes = COMPACTION_BYTES } = this.#options;
     let bytes = 0;

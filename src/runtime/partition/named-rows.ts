@@ -45,7 +45,10 @@ function missingInvocations(records: Records, store: PartitionStore): Invocation
   return missing;
 }
 
-/** Returns the keyed instances whose lock these records will read and that are not in memory. */
+/**
+ * Returns the objects and workflows whose lock these log records will read, and whose rows are not
+ * in memory.
+ */
 function missingInstances(records: Records, store: PartitionStore): string[] {
   const missing: string[] = [];
   const visit = (target: InvocationTarget): void => {
@@ -62,9 +65,9 @@ function missingInstances(records: Records, store: PartitionStore): string[] {
 }
 
 /**
- * Marks random ids as fresh, which saves reading rows that cannot exist. Exactly one record, this
- * one, creates an invocation with such an id. Messages that were already applied are recognized by
- * their sequence number and skipped.
+ * Marks the randomly generated invocation ids in a command as new, which saves reading rows that
+ * cannot exist. Only this log record creates an invocation with such an id. Messages that were
+ * already applied are recognized by their sequence number and skipped.
  */
 function markMinted(command: Command, store: PartitionStore): void {
   if (command.kind === "invoke") {
@@ -89,9 +92,9 @@ function markMinted(command: Command, store: PartitionStore): void {
 }
 
 /**
- * Returns true if the request's invocation id is random rather than derived from the request.
- * Events do not count: an event arrives twice with the same id if the sender's partition was rolled
- * back and the receiver's was not.
+ * Returns true if the request's invocation id is random rather than derived from the request. Calls
+ * to the event service do not count: such a call arrives twice with the same id if the sender's
+ * partition was rolled back and the receiver's was not.
  */
 function isMinted(request: {
   readonly target: InvocationTarget;

@@ -418,8 +418,8 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   }
 
   /**
-   * Returns the scopes of a partition's keyed instances, or undefined if no complete list is
-   * available.
+   * Returns the scopes in which a partition has objects or workflows, or undefined if no complete
+   * list is available.
    */
   async scopes(partitionId: number): Promise<readonly string[] | undefined> {
     const { isKnown, scopes } = await this.#router.ask(SCOPES_QUERY, { partitionId });

@@ -68,9 +68,9 @@ interface Decoded {
 
 interface BatchPosition {
   readonly from: number;
-  /** Number of loads already made for the record at `from`. */
+  /** Number of times that the log record at `from` has already had to load a missing row. */
   readonly loads: number;
-  /** The last index and the size of the whole batch. */
+  /** The last log index of the batch that is being applied, and the batch's size in bytes. */
   readonly end: { readonly lastIndex: number; readonly bytes: number };
 }
 
@@ -173,7 +173,8 @@ export class PartitionProcessor implements StateMachine {
     // A node that is shutting down may still win an election, but must not act as leader.
     if (change.isLeader && !this.#isClosed) this.#lead(change.term);
     this.#options.services.onLeadership(this.partitionId);
-    // A leader change ends and starts attempts, so watchers must query again.
+    // A leader change ends and starts attempts, so notify watchers that any invocation may have
+    // changed.
     this.#options.services.changes.notifyAllChanged();
   }
 
@@ -240,9 +241,9 @@ export class PartitionProcessor implements StateMachine {
   }
 
   /**
-   * Marks a cut in the log, unless an incoming message has already moved the partition past it.
-   * Resolves with the partition's latest cut. Rejects with `PARTITION_NOT_LEADER`, also while the
-   * log is full.
+   * Writes the marker of a backup cut (a consistent point across partitions) to the log, unless an
+   * incoming message has already moved the partition past that cut. Resolves with the partition's
+   * latest cut. Rejects with `PARTITION_NOT_LEADER`, also while the log is full.
    */
   markCut(cut: number): Promise<Cut> {
     return new Promise((resolve, reject) => {
@@ -323,8 +324,9 @@ export class PartitionProcessor implements StateMachine {
     // that callers and timers take from the same clock, and a delay must not get shorter.
     const record: LogRecord = { timeMs: this.#options.services.clock.nowMs(), command };
     const data = encodeRecord(record, payloadBytes, this.#options.services.format());
-    // Register before proposing, because a single voter may commit immediately. The committed entry
-    // carries the same array, so the leader need not decode what it has just encoded.
+    // Register the proposal first, because a Raft group with a single voter may commit it
+    // immediately. The committed entry carries the same byte array, so the leader need not decode
+    // what it has just encoded.
     const proposed = { data, record, onApplied, onLost };
     this.#proposed.push(proposed);
     const result = log.propose(data);

@@ -27,7 +27,8 @@ export async function readAhead(
 }
 
 /**
- * Loads the rows of the objects in a `tend-objects` step.
+ * Preloads the rows of the virtual objects that a maintenance step (`tend-objects`) will scan or
+ * expire.
  *
  * @param together number of objects that are read concurrently; each takes up to two scans
  */

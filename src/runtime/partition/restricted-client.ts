@@ -36,7 +36,8 @@ export function restrictClient(
     async request(id, request, caller): Promise<PartitionReply> {
       const named = belongingsOf(request, limits);
       const owner = named ?? (await progress({ invocationId: id, known: undefined }))?.target;
-      // Do not forward the request: it could reach an invocation that is just being created.
+      // The invocation does not exist, so its owner cannot be checked. Do not forward the request:
+      // it could reach an invocation that is just being created.
       if (owner === undefined) return GONE;
       check(owner);
       if (request.kind !== "restart-invocation") return client.request(id, request, caller);

@@ -12,7 +12,10 @@ import { isExpired, type StreamHead } from "#core/state-machine/streams/stream-r
 import type { ScanFilter, StreamMessageRow } from "./client.ts";
 import type { PartitionHost } from "./partition-host.ts";
 
-/** Yields the heads of the matching streams, and undefined for each row that is filtered out. */
+/**
+ * Yields the head row (the metadata) of each matching stream, and undefined for each row that is
+ * filtered out.
+ */
 export async function* streamRows(
   host: PartitionHost,
   { scope, stream }: ScanFilter,
@@ -64,7 +67,8 @@ async function* messagesOf(host: PartitionHost, head: StreamHead): AsyncIterable
     const whole = drop === undefined ? data : resetMessage(drop, data);
     const messages = isJson && count > 1 ? splitMessages(whole) : [whole];
     for (const [part, message] of messages.entries()) {
-      // Copy the message: sending a view to the query process would send the whole append.
+      // Copy the message: it is a view into a larger buffer, all of which would be sent to the
+      // query process.
       const own = messages.length > 1 ? new Uint8Array(message) : message;
       yield { scope, name, next, part, state, message: own };
     }

@@ -266,7 +266,10 @@ function isWanted(
   return serviceKey === undefined || names.serviceKey === serviceKey;
 }
 
-/** Yields the tables that can hold matching rows, each with the instance or scope to read. */
+/**
+ * Yields the tables of each partition that can hold matching rows, with the object or scope to
+ * which the scan is restricted, if any.
+ */
 async function* tablesOf(
   host: PartitionHost,
   { scope, service, serviceKey }: ScanFilter,
@@ -276,7 +279,7 @@ async function* tablesOf(
 }> {
   await host.flush();
   const isNamed = service !== undefined && serviceKey !== undefined;
-  // Scope and service names never contain the separator, so nothing can match.
+  // A service name never contains a slash, the separator in row keys, so nothing can match.
   if (isNamed && service.includes("/")) return;
   if (scope !== undefined) {
     const { tables } = host.view(host.partitionOfKey(scopePartitionKey(scope)));

@@ -1,6 +1,6 @@
 /**
- * A restored cluster has no record of how a release continued after the restored moment, so the
- * release waits for an operator.
+ * Makes a gradual release wait for an operator after a restore, since the restored cluster has no
+ * record of what happened to the release after the restored moment.
  */
 import { lastChangeOf, type Release } from "#runtime/schema/release";
 

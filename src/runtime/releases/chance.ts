@@ -9,7 +9,10 @@ import {
 } from "./tally.ts";
 
 const SEARCH_STEPS = 60;
-/** The largest slope that the search tries, before it is divided by the largest excess. */
+/**
+ * Upper end of the search for the Chernoff bound's parameter. It is divided by the largest absolute
+ * excess of a group over the common rate.
+ */
 const SLOPE_MAX = 200;
 
 /**

@@ -13,12 +13,14 @@ export interface ReleaseSample {
   readonly step: number;
   readonly figures: ReleaseFigures;
   readonly tally: ReleaseTally;
-  /** The counts of the same cohorts in the last one to two minutes. */
+  /** The counts for the same handlers and release step, limited to the last one to two minutes. */
   readonly recent: ReleaseTally;
   readonly cohorts: readonly ReleaseCohort[];
 }
 
-/** One respect in which the new side is worse than the old side. */
+/**
+ * A measure by which the new deployment of a gradual release does worse than the old deployment.
+ */
 export interface ReleaseFinding {
   readonly text: string;
   readonly figures: ReleaseFigures;
@@ -36,7 +38,8 @@ export function samplesOf(
 ): readonly ReleaseSample[] {
   const steps = new Set([history.length - 1, ...cohorts.map(({ step }) => step)]);
   return [...steps].flatMap((step) => {
-    // Another node may have seen a later change of the release than this node.
+    // Skip a step that this node's registry lacks: the node that counted the calls may have seen a
+    // later change of the release.
     const percent = history[step]?.percent;
     if (percent === undefined) return [];
     const all = cohorts.filter((each) => each.step === step);

@@ -1,36 +1,37 @@
 /**
- * Detects a new side whose failing calls block other calls, so that it gets too few calls to
- * compare failure rates.
+ * Detects that the failing calls of a release's new deployment block other calls, so that the
+ * deployment gets too few calls to compare failure rates.
  */
 import { formatDuration } from "#base/duration";
 import type { ReleaseFinding, ReleaseSample } from "./samples.ts";
 import { type ReleaseCohort, type ReleaseTally, totalOf } from "./tally.ts";
 
 /**
- * The new side is worse if it has more than this many times the old side's stuck calls, adjusted
- * for the shares.
+ * The new deployment is worse if it has more than this many times the old deployment's stuck calls,
+ * adjusted for their shares of the traffic.
  */
 const STUCK_FACTOR = 2;
 /**
- * A side is at a standstill if no recent call succeeded on it, although its share predicts at least
- * this many successes.
+ * A deployment is at a standstill if no recent call succeeded on it, although its share of the
+ * traffic predicts at least this many successes.
  */
 const MISSED_CALLS_MIN = 30;
 /**
- * A standstill counts only if the probability that as many calls fail in a row on the old side is
- * below this value.
+ * A standstill of the new deployment counts only if the probability that as many calls fail in a
+ * row on the old deployment is below this value.
  */
 const STANDSTILL_CHANCE = 0.001;
 /**
- * A call that blocks all other calls may keep failing for this long, which is seven attempts under
- * the default retry policy.
+ * A call that blocks all other calls counts against a release after it has been failing for this
+ * long, which is seven attempts under the default retry policy.
  */
 export const BLOCKED_MS = 30_000;
 /** Allowance for clock skew: the previous call may have ended on a node whose clock is ahead. */
 const SKEW_MS = 2_000;
 
 export function compareStuckCalls(tally: ReleaseTally, percent: number) {
-  // The sum can be negative, since a call may fail in one minute and recover in a later one.
+  // The count of stuck calls can be negative, since a call may fail before the counted minutes and
+  // recover within them.
   const countOf = (isNew: boolean) => Math.max(0, totalOf(tally, isNew, "stuck"));
   const [own, old] = [countOf(true), countOf(false)];
   const isWorse = own * (100 - percent) > STUCK_FACTOR * old * percent;
@@ -38,9 +39,9 @@ export function compareStuckCalls(tally: ReleaseTally, percent: number) {
 }
 
 /**
- * Detects a standstill of the new side. A call that fails or hangs blocks its key, so a broken
- * deployment of objects gets only one call per key. That is too few to compare rates, so this
- * checks instead whether the deployment has stopped completing calls.
+ * Detects that a release's new deployment has stopped completing calls. A call that fails or hangs
+ * blocks its key, so a broken deployment of virtual objects gets only one call per key, which is
+ * too few to compare failure rates.
  */
 export function findStandstill({
   figures,
@@ -84,8 +85,8 @@ export function findBlocker(
       const queue = queueOf({ handler, progress });
       const peers = all.filter((each) => queueOf(each) === queue);
       if (peers.some((each) => (each.progress?.movedAtMs ?? 0) > sinceMs + SKEW_MS)) continue;
-      // Skip if the old code is stuck too. For an object, skip if the old side has any calls, since
-      // the sides can then be compared.
+      // Skip if calls on the old deployment are stuck too. For a virtual object, skip if the old
+      // deployment has any calls, since the two deployments can then be compared.
       const count = blocks === "key" ? "calls" : "stuck";
       if (peers.reduce((sum, { whole }) => sum + totalOf(whole, false, count), 0) > 0) continue;
       const duration = formatDuration(Math.floor((nowMs - sinceMs) / 1_000) * 1_000);
@@ -106,7 +107,7 @@ function queueOf({ handler, progress }: { handler: string; progress?: ReleaseCoh
   return progress?.blocks === "key" ? handler.slice(0, handler.lastIndexOf("/")) : handler;
 }
 
-/** Whether most recent calls fail on the old side, so that the new code is not to blame. */
+/** Whether most recent calls fail on the old deployment, so that the new code is not to blame. */
 export function hasOutage(samples: readonly ReleaseSample[]): boolean {
   const recent = samples.filter(({ figures }) => figures.handler === null && figures.is_recent);
   const sum = (count: "calls" | "failed") =>

@@ -1,6 +1,6 @@
 /**
- * Counters for the calls of both sides of a release. A tally has one cell of counters for each side
- * and each group of calls.
+ * Call counters for the old and the new deployment of a gradual release. Each deployment's calls
+ * are hashed into groups, and a tally has one cell of counters for each deployment and group.
  */
 import type { SideFigures } from "#core/api-types/releases";
 import type { ReleaseBlocker } from "#core/model/index";
@@ -24,7 +24,10 @@ export const COUNTER_OFFSETS = {
 export type TallyCounter = keyof typeof COUNTER_OFFSETS;
 
 const GROUP_LENGTH = Object.keys(COUNTER_OFFSETS).length;
-/** The cells of the new side come first, followed by the cells of the old side. */
+/**
+ * Number of counter cells in a tally. The cells of the new deployment come first, followed by those
+ * of the old deployment.
+ */
 export const CELL_COUNT = 2 * GROUP_COUNT;
 
 export type ReleaseTally = number[];
@@ -118,17 +121,22 @@ export interface ReleaseCohort {
 
 /** The progress of a cohort's calls. Times are in milliseconds since the Unix epoch. */
 export interface CohortProgress {
-  /** Calls on the new side whose first attempt has suspended. */
+  /** Number of calls on the new deployment whose first attempt has suspended. */
   suspended: number;
-  /** Calls on the new side that ended in an attempt other than their first. */
+  /** Number of calls on the new deployment that ended in an attempt other than their first. */
   endedLater: number;
-  /** Set if each call of the handler blocks other calls until it ends. */
+  /**
+   * Set if each call of the handler blocks the other calls of its key or singleton until it ends.
+   */
   blocks?: ReleaseBlocker["blocks"] | undefined;
-  /** The last time that a blocking call on either side ended, or continued after a failure. */
+  /**
+   * The last time that a call which blocks other calls ended, or continued after a failure, on
+   * either deployment.
+   */
   movedAtMs: number;
   /**
-   * The time since which a blocking call on the new side, or its callee, has been failing. It is
-   * set after 30 s of failures, or when the call is paused.
+   * The time since which a call that blocks other calls, or its callee, has been failing on the new
+   * deployment. It is set after 30 s of failures, or when the call is paused.
    */
   blockedSinceMs?: number | undefined;
 }

@@ -20,8 +20,8 @@ const STEPS_KEPT = 4;
 /** Handlers beyond this number are counted together, as `OTHER_HANDLERS`. */
 const HANDLERS_MAX = 64;
 /**
- * A higher limit for handlers that block other calls, since one of their calls can trigger a
- * rollback.
+ * Most handlers that are counted separately if their calls block other calls. It exceeds
+ * `HANDLERS_MAX`, since a single such call can trigger a rollback.
  */
 const BLOCKERS_MAX = 256;
 export const OTHER_HANDLERS = "other handlers";
@@ -31,7 +31,7 @@ const WINDOW_MS = 60_000;
  * timed. The warm-up lasts at most a quarter of the step time.
  */
 const WARM_UP_MS = 30_000;
-/** An attempt counts as stuck after this time, multiplied by the slowdown that is allowed. */
+/** An attempt counts as stuck after this time, multiplied by the release policy's `slowdownMax`. */
 const HANGS_MS = 5_000;
 
 /** The counters of one cohort on this node. */
@@ -53,11 +53,17 @@ class CohortCounts {
   }
 }
 
-/** Follows one attempt, and adds its start, duration and outcome to the counters of its cohort. */
+/**
+ * Follows one attempt, and adds its start, duration and outcome to the counters for its handler and
+ * release step.
+ */
 class OpenTrial implements Trial {
   readonly #info: TrialInfo;
   readonly #counts: CohortCounts;
-  /** The progress of the handler that blocks other calls while this attempt runs. */
+  /**
+   * If a handler's call blocks other calls while this attempt runs, the progress counters of that
+   * handler.
+   */
   readonly #blocker: CohortProgress | undefined;
   readonly #clock: Clock;
   readonly #cell: number;
@@ -134,7 +140,8 @@ class OpenTrial implements Trial {
   /** Records progress when a blocking call has ended, or has continued after a failure. */
   #unblock(result: AttemptResult): void {
     const { isFirst, isRetry, handler, blocker } = this.#info;
-    // A callee that ends in a later attempt may have been paused.
+    // The end of a callee counts as progress only after its first attempt, since the callee may
+    // then have been paused.
     const hasEnded = result !== "suspended" && (blocker?.handler === handler || !isFirst);
     if (this.#blocker === undefined || !(isRetry || hasEnded)) return;
     this.#blocker.movedAtMs = this.#clock.nowMs();

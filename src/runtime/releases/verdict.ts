@@ -19,7 +19,8 @@ const BAD_CALLS_MIN = 10;
 const SLOWER_MS_MIN = 20;
 const TIMED_CALLS_MIN = 30;
 /**
- * If this many calls fail and none succeeds, that is conclusive even if they have only a few keys.
+ * If this many calls fail on the new deployment and none succeeds, while the old deployment works,
+ * that is conclusive even if the calls have only a few keys.
  */
 const ALL_FAILED_MIN = 30;
 /**
@@ -30,14 +31,17 @@ const CLEAR_CHANCE = { whole: 1e-6, recent: 1e-8 };
 /** The significance level at which a difference makes the release wait, without a rollback. */
 const DOUBTFUL_CHANCE = 0.01;
 /**
- * Stet warns if at least this many calls failed, and they are all calls but at most one, which may
- * still be running.
+ * Stet warns once this many calls have failed on the new deployment, provided that at most one call
+ * has not failed. That call may still be running.
  */
 const WARNING_CALLS_MIN = 5;
 const GO_ON = "To go on without them, set the next step or promote";
 
 export interface ReleaseVerdict {
-  /** The figures at the current share: first for all handlers together, then for each handler. */
+  /**
+   * Call statistics of both deployments at the current traffic share: first for all handlers
+   * together, then for each handler.
+   */
   readonly figures: readonly ReleaseFigures[];
   /** Exactly one of `decision` and `waitsFor` is set. */
   readonly decision?: ReleaseDecision;
@@ -201,7 +205,8 @@ function findWorse(
     figures,
     chance: isCertain ? 0 : chanceOf(tally, amount, base, percent / 100),
   });
-  // Shrink the margin, so that calls in progress do not dilute the failure rate.
+  // Scale the required difference in failure rates by the fraction of calls that have an outcome,
+  // since calls in progress dilute the rate.
   const margin = RATE_MARGIN * Math.min(1, (endedOf(own) + own.failed) / own.calls);
   const isOldGood = old.succeeded > 0 && old.succeeded >= 9 * (old.failed + old.terminal);
   const findings = RATES.flatMap(([count, what]) => {
@@ -222,8 +227,8 @@ function findWorse(
 }
 
 /**
- * Whether the new side's success rate is at most half of the old side's. If the old side fails more
- * than half of its calls, no failure rate can be twice as high.
+ * Whether the new deployment's success rate is at most half of the old deployment's. This covers an
+ * old failure rate above 50 %, which cannot double.
  */
 function isMostlyBad(rate: number, oldRate: number): boolean {
   return oldRate < 1 - RATE_MARGIN && RATE_FACTOR * (1 - rate) <= 1 - oldRate;

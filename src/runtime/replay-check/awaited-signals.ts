@@ -18,7 +18,10 @@ import type { RecordedCall } from "./recorded-call.ts";
 
 /** The most signals to check for one call. Each signal costs a replay. */
 const SIGNALS_MAX = 8;
-/** The probe signal is a rejection, since no value would be valid for every handler. */
+/**
+ * The signal result that is injected to test whether a handler reacts. It is a failure, since no
+ * value would be valid for every handler.
+ */
 const PROBE = { kind: "failure", failure: failureOf(409, "sent by a replay check") } as const;
 
 /**
@@ -58,11 +61,13 @@ function awaitedSignals({ awaiting, entries }: RecordedCall): readonly SignalId[
     .map(({ body }) => decodeNotification(body).id);
   const arrived = new Set(ids.flatMap((id) => (id.kind === "signal" ? id.signal : [])));
   if (awaiting.isSuspended) {
-    // A named signal may be sent many times, so it counts as arrived only after the last step.
+    // A named signal may be sent many times, so it counts as arrived only if it follows the last
+    // step in the journal.
     const latest = new Set(signalsBehindSteps(entries));
     return signals.filter((signal) => !(typeof signal === "string" ? latest : arrived).has(signal));
   }
-  // A running handler may have received a notification and continued without reporting it.
+  // If an awaited notification has arrived, a running handler may have continued without reporting
+  // it, so its awaited signals are unknown.
   const hasArrived =
     signals.some((signal) => arrived.has(signal)) ||
     ids.some((id) => id.kind !== "signal" && awaiting.completions.includes(id.completionId));

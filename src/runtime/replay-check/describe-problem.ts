@@ -20,7 +20,7 @@ export function describeProblem(
   { id, entries }: Pick<RecordedCall, "id" | "entries">,
   { step, message, attempted: taken, hasThrown }: ReplayDifference,
 ): ReplayFinding {
-  // Step 0, the input, stands for the call as a whole.
+  // A difference at step 0, the input, concerns the whole call, so no step is named.
   const entry = step === undefined || step === 0 ? undefined : stepsOf(entries)[step];
   if (entry === undefined) {
     const problem = `${step === undefined ? "after the last step: " : ""}${message.trim()}`;
@@ -31,8 +31,8 @@ export function describeProblem(
     kind: traitsOfCommand(taken.type)?.kind ?? "other",
     name: taken.name,
   };
-  // If the steps are of different kinds, the SDKs' message swaps the recorded and the attempted
-  // step.
+  // If the steps are of different kinds, write our own message, since the SDKs' message swaps the
+  // recorded and the attempted step.
   const isOtherKind = attempted !== undefined && attempted.kind !== recorded.kind && !hasThrown;
   const reason = isOtherKind ? insteadOf(attempted) : message.trim();
   return {

@@ -13,8 +13,8 @@ import {
 import type { AwaitedNotifications, RecordedCall } from "./recorded-call.ts";
 
 /**
- * Runs a SQL query on a cluster and returns the rows. Rejects if the cluster withholds the column
- * `payload`, which the matching `…_length` column reveals.
+ * Runs a SQL query on a cluster and returns the rows. `payload` names a column: the query rejects
+ * if the cluster withholds its value, which the matching `…_length` column reveals.
  */
 export type QueryRows = <T>(query: string, payload?: string) => Promise<readonly T[]>;
 

@@ -19,8 +19,8 @@ import type { ReplayDifference, ReplayVerdict } from "./verdict.ts";
 export interface ReplayRequest extends Omit<CallSelection, "services" | "alsoDeployment"> {
   readonly ask: QueryRows;
   /**
-   * The calls, schedules and subscriptions that need code, as counted by a node. If they have no
-   * steps yet, the check only looks for their handler.
+   * The calls, schedules and subscriptions that still need a handler, as counted by a node. For
+   * those without recorded steps, the check only verifies that the new code has their handler.
    */
   readonly needs?: readonly CodeNeed[] | undefined;
   /** The deployment that is registered at the address of the new code, if there is one. */
@@ -144,9 +144,10 @@ async function noteBroken(
   broken: readonly Broken[],
   draft: ReplayReportDraft,
 ): Promise<void> {
-  // Earlier failures excuse a call, with two exceptions. A user who names calls needs to know
-  // whether those calls can continue. And if the call is pinned to the deployment that the new code
-  // replaces, its earlier failures may come from the new code.
+  // A call that already failed on the old code is not blamed on the new code, with two exceptions.
+  // A user who selects calls by id needs to know whether those calls can continue. And if the call
+  // is pinned to the deployment that the new code replaces, its earlier failures may come from the
+  // new code.
   const excusable = broken.filter(({ call }) => ids === undefined && call.deployment !== replaces);
   const old = await readOldFailures(
     ask,

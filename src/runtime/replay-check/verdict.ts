@@ -24,10 +24,13 @@ export type ReplayVerdict =
 
 export type ReplayDifference = Extract<ReplayVerdict, { readonly kind: "differs" }>;
 
-/** The message with which a handler stops when it replays a guarded journal. */
+/** The error or suspension with which a handler stops during a replay. */
 export type HandlerStop = ErrorMessage | { readonly suspension: Uint8Array };
 
-/** Runs the handler with the first `count` steps of the call or of `entries`, and the guard. */
+/**
+ * Replays the first `count` steps of the call or of `entries`, followed by a guard step that no
+ * handler matches, and returns how the handler stopped.
+ */
 type Rehearse = (count: number, entries?: readonly JournalEntry[]) => Promise<HandlerStop>;
 
 /**
@@ -62,7 +65,8 @@ export async function judgeReplay(call: RecordedCall, rehearse: Rehearse): Promi
     const signal = await findIgnoredSignal(call, stop, (entries) => rehearse(count, entries));
     return signal === undefined ? SAME : { kind: "differs", step, message: ignores(signal) };
   }
-  // A call that was killed may have failed there with the old code, too.
+  // Ignore a failure after the last step if the call was killed: it may have failed there with the
+  // old code, too.
   if (step === undefined && wasKilled(call)) return SAME;
   return { kind: "differs", step, message: failure.message, hasThrown };
 }

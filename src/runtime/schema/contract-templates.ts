@@ -1,4 +1,7 @@
-/** Applies the contract of a service to its templates, and checks them against it. */
+/**
+ * Binds a service's flow-control templates, which read fields of a call, to its protobuf contract,
+ * and checks them against that contract.
+ */
 import type { Template, TemplateField } from "#core/model/flow/call-template";
 import type { HandlerFlow, UnitsTemplate } from "#core/model/flow/flow-metadata";
 import { ABOUT_METADATA, parseAboutFields } from "#core/model/index";
@@ -10,12 +13,16 @@ import type {
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 import { handlerFlowOf } from "./service-flow.ts";
 
-/** The part of a service's contract that templates use. `api/contracts` implements it. */
+/**
+ * The part of a service's protobuf contract that flow-control templates use. `api/contracts`
+ * implements it.
+ */
 export interface ServiceContract {
   /**
-   * Returns the messages of a handler, or undefined if no method calls the handler.
+   * Returns the protobuf input and result types of a handler, or undefined if no method of the
+   * contract maps to the handler.
    *
-   * @param handlers all handlers of the service, since a method calls at most one of them
+   * @param handlers all handlers of the service, since a method maps to at most one of them
    */
   messagesOf(handler: string, handlers: readonly string[]): HandlerMessages | undefined;
 }
@@ -35,11 +42,13 @@ const TYPE_WORDS: Readonly<Record<ContractField["type"], string>> = {
 };
 
 /**
- * The flow control with each path looked up in the messages of the handler.
+ * Returns a handler's flow control with each field path in its templates resolved against the
+ * handler's protobuf messages.
  *
- * @param messages reading a large contract takes long, so only a template with a path asks for it
- * @param isAllowed whether all nodes read templates like this; the end of an upgrade makes no new
- *   snapshot, so each read asks
+ * @param messages called only if a template has a field path, since reading a large contract is
+ *   slow
+ * @param isAllowed whether all nodes resolve paths this way. It is called on each read, since
+ *   finishing an upgrade creates no new registry snapshot.
  */
 export function withContract(
   flow: HandlerFlow,
@@ -72,8 +81,8 @@ export function withContract(
       const { steps, field } = found.input(path);
       return field?.type === "number" ? { steps, field } : { steps };
     }),
-    // The handler writes its result itself, so a 0 in the result is not a default that Stet filled
-    // in.
+    // Keep no field type for paths into the result. The handler writes its result itself, so a 0
+    // there is a real value, not a protobuf default that Stet filled in.
     used: used && bindUnits(used, (path) => ({ steps: found.result(path).steps })),
     group: group && { ...group, name: group.name && bindAll(group.name) },
   };
@@ -132,8 +141,8 @@ function checkAmount({ type }: ContractField): string | undefined {
 }
 
 /**
- * Returns a warning for a field whose default counts as missing, although callers probably mean it
- * as a value.
+ * Returns a warning for a protobuf bool or enum field whose default value counts as missing,
+ * although callers probably mean it as a real value.
  */
 function checkName({ type, hasPresence, defaultValue }: ContractField): string | undefined {
   const isMeant = type === "bool" || (type === "enum" && !UNSET_NAME.test(defaultValue));
@@ -142,8 +151,8 @@ function checkName({ type, hasPresence, defaultValue }: ContractField): string |
 }
 
 /**
- * Checks the paths in `stet.about`. A field of a service applies to the handlers whose input has
- * it, so one such handler is enough.
+ * Checks the field paths in `stet.about` against the protobuf contract. A path declared on a
+ * service is valid if the input of at least one handler has it.
  */
 function checkAbout(
   { options, metadata }: StoredService | StoredHandler,

@@ -158,8 +158,9 @@ export function registerDeployment(
 }
 
 /**
- * Refuses a repeated registration that would look successful although it has no effect: the
- * deployment's release ended without a promotion, or is still running and the request has no share.
+ * Refuses to register a deployment again if that would look successful but have no effect. That is
+ * the case if its gradual release ended without a promotion, or is still running and the request
+ * asks for no traffic share.
  *
  * @throws ServerError `RELEASE_ENDED`, `RELEASE_RUNNING`
  */
@@ -281,7 +282,8 @@ export function deleteDeployments(
 
 function withoutDescription(service: StoredService): StoredService {
   const { documentation, metadata, operatorOptions, ...rest } = service;
-  // Keep the scope rule, which determines the scope of the streams that the remaining calls use.
+  // Keep the `stet.scope` metadata: calls that still run on the removed deployment need it to
+  // determine the scope of their streams.
   const scopeRule = metadata?.[SCOPE_METADATA];
   return {
     ...rest,

@@ -34,8 +34,8 @@ type Values = ReturnType<typeof valuesOf>;
 function valuesOf(service: StoredService, handler: StoredHandler) {
   const { limit, cost = [], priority } = handlerFlowOf(service, handler) ?? {};
   const declarations = flowDeclarationsOf({ ...service, handlers: [handler] });
-  // Without `stet.limit`, the limit comes from `stet.concurrency` or `stet.rate`, whose changes
-  // apply to all calls.
+  // Compare the limit only if `stet.limit` declares it. Otherwise it comes from `stet.concurrency`
+  // or `stet.rate`, whose changes also apply to calls accepted earlier.
   const isNamed = declarations.some(({ texts }) => texts.limit !== undefined);
   return {
     named: isNamed ? limit : undefined,
@@ -46,7 +46,8 @@ function valuesOf(service: StoredService, handler: StoredHandler) {
 
 function differences(old: Values, now: Values): readonly string[] {
   const differs = (name: keyof Values) => JSON.stringify(old[name]) !== JSON.stringify(now[name]);
-  // A limit that reads nothing from a call also applies to the calls that had no `stet.limit`.
+  // Adding a constant `stet.limit`, which reads no field of a call, is not reported: it also
+  // applies to calls accepted earlier.
   const isFixed = now.named?.flat().every((part) => typeof part === "string") === true;
   return [
     ...(differs("named") && (old.named !== undefined || !isFixed) ? ["stet.limit"] : []),

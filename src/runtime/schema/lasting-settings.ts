@@ -18,8 +18,9 @@ export function withoutSettings(service: StoredService, names: readonly string[]
 }
 
 /**
- * Carries the lasting settings over to the revisions that a change makes the latest. If the change
- * brings back a revision with a shorter expiry time, the current time is kept as a setting.
+ * Copies an operator's expiry settings to the service revisions that a registry change makes the
+ * latest. If the change brings back an earlier revision with a shorter expiry time, the current
+ * expiry time is kept as a setting.
  *
  * @throws ServerError `INVALID_ARGUMENT` if a registration lacks the `on_expiry` handler that an
  *   operator set
@@ -49,8 +50,9 @@ export function carrySettings(before: SchemaDocument, after: SchemaDocument): Sc
 }
 
 /**
- * Copies the lasting settings of `old` to `service`. An expiry time that Stet kept through a
- * rollback only protects state, so it is dropped if the new revision keeps state at least as long.
+ * Copies the expiry settings of `old` to `service`. If Stet kept the expiry time through a
+ * rollback, only to protect state, that time is dropped once the new revision keeps state at least
+ * as long.
  */
 function withSettingsOf(old: StoredService, service: StoredService): StoredService {
   const carried = withSettings(service, old.options);

@@ -1,4 +1,7 @@
-/** Finds the rules that may apply to a handler's limit, judging by its template alone. */
+/**
+ * Finds the flow-control rules that may apply to a handler, judging only by its `stet.limit`
+ * template and not by actual calls.
+ */
 import { fitsPattern } from "#base/fits-pattern";
 import type { Template } from "#core/model/flow/call-template";
 import { printBudget, printRate } from "#core/model/flow/rate-text";
@@ -9,7 +12,7 @@ import { impliedRules } from "./service-flow.ts";
 
 /** A stored rule, or a rule that `stet.concurrency` and `stet.rate` imply. */
 export interface StoredOrImpliedRule {
-  /** The pattern in its stored form, in which components may be hashes. */
+  /** The rule's path pattern as it is stored, in which a component may be replaced by its hash. */
   readonly pattern: string;
   /** The pattern as its author wrote it. */
   readonly name: string;
@@ -25,10 +28,11 @@ export interface StoredOrImpliedRule {
 }
 
 /**
- * The rules that may apply to one level of a limit. Handlers with the same level share one object.
+ * The rules that may apply to one level of a limit, that is, to one prefix of its path. Handlers
+ * with the same level share this object.
  */
 export interface LimitLevelRules {
-  /** The level's path with `*` for each field, such as `openai/*`. */
+  /** The limit path with `*` for each template field, such as `openai/*`. */
   readonly path: string;
   /** All rules that may match, including disabled rules. */
   readonly rules: readonly StoredOrImpliedRule[];
@@ -100,7 +104,7 @@ function amountsOf(flow: FlowLimits | undefined): StoredOrImpliedRule["amounts"]
   ].filter(({ unit }) => unit !== CALLS_UNIT);
 }
 
-/** Converts one component of a limit to a glob, with `*` for each field. */
+/** Converts one path component of a limit template to a glob, with `*` for each template field. */
 export function globOf(template: Template): string {
   return template.map((part) => (typeof part === "string" ? part : "*")).join("");
 }

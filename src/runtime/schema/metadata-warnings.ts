@@ -36,7 +36,7 @@ const OTHER_WORDS: readonly (readonly [RegExp, string])[] = [
   [/^usage/, "stet.used"],
   [/^prio/, "stet.priority"],
 ];
-/** The conventional name of a group that is meant to contain all calls. */
+/** The conventional `stet.group` value for a call group that is meant to contain all calls. */
 const ALL_KEYS = "all";
 const NAME_LENGTH_MAX = 80;
 const TEMPLATE_FIELDS = ["limit", "cost", "used", "group"] as const;

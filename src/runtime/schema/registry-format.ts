@@ -30,8 +30,8 @@ import {
 
 const FORMAT_VERSION = 2;
 /**
- * This prefix sorts before the root document's name, so a copy in name order gets the deployments
- * first.
+ * Name prefix of the deployment documents. It sorts before the registry's root document, so copying
+ * in name order copies the deployments before the root that refers to them.
  */
 const PART_PREFIX = "schema/deployments/";
 /**
@@ -92,8 +92,8 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
   }
 
   /**
-   * Whether to write separate documents. Another node may have seen the end of the upgrade first,
-   * and written some already.
+   * Whether to write each deployment as a separate document. Also true if such documents exist
+   * already, since another node may have seen the end of the upgrade first.
    */
   get #hasParts(): boolean {
     const { format } = this.#options;
@@ -143,8 +143,9 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
   }
 
   /**
-   * Returns undefined if a newer version of the registry has replaced `contents`, and a document
-   * that `contents` references is gone.
+   * Decodes the registry's root document, and reads the deployment documents that it references.
+   * Returns undefined if one of them is gone because a newer registry version has replaced
+   * `contents`.
    */
   async decode(contents: Uint8Array): Promise<SchemaDocument | undefined> {
     const stored = decodeJson<StoredRegistry>(contents);

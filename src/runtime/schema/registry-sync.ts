@@ -7,7 +7,7 @@ export interface RegistrySyncOptions {
   readonly scheduler: Scheduler;
   /** The other nodes of the cluster. */
   peers(): readonly { readonly nodeId: number; readonly isAlive: boolean }[];
-  /** Calls `reach` on another node. */
+  /** Resolves when another node has at least this version of the registry. */
   notify(nodeId: number, version: number, timeoutMs: number): Promise<unknown>;
 }
 

@@ -165,7 +165,8 @@ export function supersedeReleases(document: SchemaDocument, by: StoredDeployment
 /**
  * Checks that a deployment may be removed, or have its services replaced.
  *
- * @throws ServerError `RELEASE_RUNNING` if it is a side of a running release, or may become one
+ * @throws ServerError `RELEASE_RUNNING` if it is the old or the new deployment of a running
+ *   release, or may become one of them
  */
 export function requireNotInRelease(document: SchemaDocument, deployment: StoredDeployment): void {
   const releases = runningBeside(document, deployment);
@@ -192,8 +193,8 @@ export function adjustRelease(
   const present = requireRelease(document, id);
   requireRunning(present);
   const to = requested.percent ?? requested.steps?.[0];
-  // Only a share or steps confirm that a restored release should continue. A new threshold does
-  // not.
+  // After a restore, an operator confirms that the release should continue only by setting its
+  // traffic share or steps. Changing a threshold does not confirm it.
   const chosenIn = to === undefined ? present.chosenIn : fingerprint;
   const release = { ...present, policy: policyOf(present.policy, requested), chosenIn };
   const changed = withRelease(document, release);

@@ -54,8 +54,9 @@ export function checkReleaseCompatibility(
 }
 
 /**
- * Returns notes on the services and handlers whose calls do not stay on their caller's side. The
- * old side's metadata determines the groups.
+ * Returns notes on the services and handlers through which calls can cross between the old and the
+ * new deployment: keyed services, and handlers with call groups. The old deployment's metadata
+ * determines the groups.
  */
 function findCrossings(shared: readonly StoredService[]): readonly string[] {
   const keyed = shared.filter(({ type }) => type !== "service").map(({ name }) => name);
@@ -106,7 +107,10 @@ function compare(service: StoredService, old: StoredService | undefined): readon
   ];
 }
 
-/** Unlike the other settings, confinement follows the deployment that a call runs on. */
+/**
+ * Reports a service that is no longer confined to its scope. Unlike other settings, confinement
+ * depends on the deployment that a call runs on, so it changes before the promotion.
+ */
 function compareConfinement(own: StoredService, old: StoredService): readonly Difference[] {
   if (!declaredScopeRule(old)?.isConfined || declaredScopeRule(own)?.isConfined) return [];
   const effect = "from now on, its new side can use the streams, lists and links of other scopes";
@@ -138,7 +142,8 @@ function compareHandlers(
 }
 
 /**
- * Compares the settings that apply when a call is accepted, which is before it is assigned a side.
+ * Compares the settings that apply when a call is accepted, which is before the call is assigned to
+ * the old or the new deployment.
  */
 function compareSettings(
   name: string,

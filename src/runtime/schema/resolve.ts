@@ -88,7 +88,8 @@ function merge(layers: readonly ManifestOptions[], options: MergeOptions): Handl
     // A private service hides all its handlers; a public one may hide some.
     public: layers.every((layer) => layer.public !== false),
     preloadedStateKeys: preloadedKeysOf(layers),
-    // With a request-response transport, an attempt never waits on an open stream.
+    // With a request-response transport, a handler never waits on an open connection, so the
+    // inactivity timeout is 0.
     ...(isRequestResponse
       ? { inactivityTimeoutMs: 0, ownInactivityTimeoutMs: first("inactivityTimeoutMs") }
       : {}),

@@ -36,8 +36,8 @@ export interface FlowRule extends Partial<PartialRuleLimits> {
    */
   readonly written?: string | undefined;
   /**
-   * The settings other than concurrency. They are set only if the cluster's format allows
-   * `flow-control`, and are never empty.
+   * The rule's limits other than concurrency, such as rates and budgets. They are set only if the
+   * cluster's storage format allows `flow-control`, and are never empty.
    */
   readonly flow?: FlowSettings | undefined;
   /** The name of the rule set whose file declares this rule. */
@@ -62,9 +62,15 @@ export interface RuleDocument {
 type RuleContent = Required<Omit<FlowRule, "version" | "lastModifiedMs">>;
 
 export interface RuleWrite extends Omit<RuleContent, "flow" | "set" | "written"> {
-  /** If omitted, the rule keeps its current text. */
+  /**
+   * The pattern as its author wrote it, before hashing. If omitted, the rule keeps its current
+   * value.
+   */
   readonly written?: string | undefined;
-  /** If omitted, the rule stays in its set. */
+  /**
+   * The name of the rule set that the rule belongs to. If omitted, the rule stays in its current
+   * set.
+   */
   readonly set?: string | undefined;
   /**
    * Changes to the flow settings. Omitted settings stay, so a client that supports only concurrency

@@ -137,8 +137,8 @@ export class RuleRegistry {
   }
 
   /**
-   * Drops `written` until the upgrade is finished. A rule then keeps only its hashed pattern, which
-   * every version can apply.
+   * Drops the readable, unhashed pattern (`written`) from rule writes until the cluster upgrade is
+   * finished. A rule then keeps only its hashed pattern, which every version can apply.
    */
   #storable<T extends Pick<RuleWrite, "written">>(writes: readonly T[]): readonly T[] {
     if (allows(this.#format(), "written-patterns")) return writes;

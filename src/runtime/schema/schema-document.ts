@@ -19,7 +19,10 @@ export interface StoredService extends ManifestService {
   readonly revision: number;
   /** The names of the options that an operator has set since the revision was registered. */
   readonly operatorOptions?: readonly string[] | undefined;
-  /** Set if `expires_after` was kept by Stet through a rollback, rather than set by an operator. */
+  /**
+   * Set if Stet itself kept the longer `expires_after` when an earlier revision came back, rather
+   * than an operator setting it.
+   */
   readonly isTimeKept?: true | undefined;
   readonly handlers: readonly StoredHandler[];
 }

@@ -119,8 +119,8 @@ export class SchemaRegistry {
     if (this.#exposed?.length === 0) return;
     this.#exposed = await this.#format.findExposed();
     if (this.#exposed.length === 0) return;
-    // This write ensures that no registration in progress can still commit a reference to a
-    // leftover document.
+    // Write the registry unchanged, to raise its version. A registration in progress then fails its
+    // compare-and-set, and cannot commit a reference to a document that is deleted below.
     await this.#document.change((document) => ({ content: { ...document }, result: undefined }));
     await this.#format.removeUnnamed(this.#exposed);
   }
@@ -136,7 +136,10 @@ export class SchemaRegistry {
     this.#install(this.#snapshot.document, this.#snapshot.version);
   }
 
-  /** Replaces the contracts that templates use to read the calls of their services. */
+  /**
+   * Replaces the services' protobuf contracts, which flow-control templates use to read the fields
+   * of calls.
+   */
   setContracts(contracts: NonNullable<ServiceContracts>): void {
     if (contracts.size === 0 && this.#contracts === undefined) return;
     this.#contracts = contracts.size > 0 ? contracts : undefined;

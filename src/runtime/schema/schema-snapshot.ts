@@ -69,7 +69,7 @@ interface SnapshotContext extends Pick<SchemaView, "allowsFlow" | "allowsWaits" 
   readonly contracts?: ServiceContracts;
 }
 
-/** The contracts of the cluster, by the names of their services. */
+/** The cluster's protobuf contracts, by service name. */
 export type ServiceContracts = ReadonlyMap<string, ServiceContract> | undefined;
 
 /** An immutable view of the registry at one version. Each handler is resolved only once. */
@@ -84,8 +84,8 @@ export class SchemaSnapshot implements SchemaView {
   /** Undefined if no service has a contract. */
   readonly contracts: ServiceContracts;
   /**
-   * Caches, for each handler of a service with a contract, a copy whose templates are bound to that
-   * contract.
+   * Caches, for each handler of a service with a protobuf contract, a copy whose flow-control
+   * templates are bound to that contract.
    */
   readonly #bound = new WeakMap<ResolvedHandler, ResolvedHandler>();
   readonly #deployments = new Map<string, DeploymentEntry>();
@@ -168,11 +168,12 @@ export class SchemaSnapshot implements SchemaView {
   }
 
   /**
-   * Returns a handler as it currently applies, with its contract bound.
+   * Returns a handler with its effective settings, and with its templates bound to its protobuf
+   * contract.
    *
-   * An earlier version may have stored "confined", which has no effect until the upgrade is
-   * finished. Finishing the upgrade creates no new snapshot, and callers cache the handler, so
-   * `scopeRule` is a getter.
+   * An earlier version may have stored `stet.scope = "confined"`, which has no effect until the
+   * cluster upgrade is finished. Finishing the upgrade creates no new snapshot, and callers cache
+   * the handler, so `scopeRule` is a getter.
    */
   #inForce(stored: ResolvedHandler | undefined): ResolvedHandler | undefined {
     const handler = this.contracts === undefined ? stored : this.#withContract(stored);
@@ -197,7 +198,10 @@ export class SchemaSnapshot implements SchemaView {
     return bound;
   }
 
-  /** Returns the messages of a handler, or undefined if no method of a contract calls it. */
+  /**
+   * Returns the protobuf input and result types of a handler, or undefined if no method of a
+   * contract maps to it.
+   */
   messagesOf(target: Pick<ResolvedHandler, "service" | "handler">): HandlerMessages | undefined {
     const { service, handler } = target;
     // A call that was accepted earlier may have a handler that the latest revision lacks.

@@ -24,8 +24,10 @@ export function declaredScopeRule({ metadata }: StoredService): ScopeRule | unde
 }
 
 /**
- * @throws ServerError `UPGRADE_UNFINISHED` if a service is confined, since earlier versions would
- *   ignore that
+ * Refuses `stet.scope = "confined"` during a cluster upgrade, since nodes of earlier versions would
+ * ignore it.
+ *
+ * @throws ServerError `UPGRADE_UNFINISHED` if a service is confined
  */
 export function refuseEarlyConfinement(services: readonly StoredService[]): void {
   const confined = services.find((service) => declaredScopeRule(service)?.isConfined);

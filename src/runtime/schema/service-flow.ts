@@ -133,8 +133,10 @@ export function findFlowProblems(service: StoredService): readonly string[] {
 }
 
 /**
- * @throws ServerError `UPGRADE_UNFINISHED` if a service uses such metadata, since nodes of earlier
- *   versions would not enforce limits
+ * Refuses flow-control, expiry, index and scope metadata during a cluster upgrade, since nodes of
+ * earlier versions would not enforce it.
+ *
+ * @throws ServerError `UPGRADE_UNFINISHED` if a service uses such metadata
  */
 export function refuseEarlyFlow(services: readonly StoredService[]): void {
   for (const service of services) {

@@ -15,20 +15,24 @@ import { type Release, releaseNameOf } from "./release.ts";
  */
 export const GROUP_COUNT = 64;
 
-/** A handler that both sides of a running release have. */
+/**
+ * A running gradual release that splits a handler's calls between its new deployment and the old
+ * deployment.
+ */
 export interface ReleaseSplit {
   readonly release: Release;
   readonly oldId: DeploymentId;
 }
 
 /**
- * The side and group that the hash has assigned to an invocation, or to the first caller in its
- * chain.
+ * The deployment (old or new) and the counter group that a gradual release has assigned by hash to
+ * an invocation, or to the first caller in its call chain.
  */
 export interface SideAssignment {
   readonly deploymentId: DeploymentId;
   /**
-   * Index of the change in the release's history whose share applies, or -1 if no draw was made.
+   * Index of the change in the release's history whose traffic share applied, or -1 if the
+   * deployment was not chosen by hash.
    */
   readonly step: number;
   readonly group: number;
@@ -55,8 +59,8 @@ export function drawSide(
 }
 
 /**
- * Returns the assignment of a call that stays on its caller's side. The call is counted under the
- * caller's draw.
+ * Assigns a call to the same side of a release (old or new deployment) as its caller. The call is
+ * counted under the caller's step and counter group.
  */
 export function inheritSide(
   { release, oldId }: ReleaseSplit,
@@ -66,9 +70,9 @@ export function inheritSide(
 }
 
 /**
- * Returns the side that a handler passes on to a plain service of this release, or undefined if the
- * handler's own service is not part of the release. Every deployment except the new one counts as
- * the old side.
+ * Returns the side of a release (old or new) that a handler passes on when it calls a plain service
+ * of that release. Returns undefined if the handler's own service is not part of the release. Every
+ * deployment except the new one counts as the old side.
  */
 export function sideOfCaller(
   { release }: ReleaseSplit,

@@ -36,8 +36,8 @@ export interface HandlerOptions extends ServiceOptions {
   /** The state keys that the Start message carries. If undefined, it carries the whole state. */
   readonly preloadedStateKeys?: readonly string[] | undefined;
   /**
-   * The timeout that the handler or service has set. In request-response mode,
-   * `inactivityTimeoutMs` is 0, but steps still get this timeout.
+   * The inactivity timeout that the handler or service has set. In request-response mode,
+   * `inactivityTimeoutMs` is 0, but running steps still get this timeout.
    */
   readonly ownInactivityTimeoutMs?: number | undefined;
   readonly retryPolicy: RetryPolicy;
@@ -57,8 +57,8 @@ export interface ResolvedHandler {
   /** Undefined unless the handler or its service declares flow control. */
   readonly flow?: HandlerFlow | undefined;
   /**
-   * Undefined unless the service has `stet.scope`. The rule applies only if the cluster allows flow
-   * control.
+   * The service's `stet.scope` setting, or undefined if it has none. It applies only once the
+   * cluster's storage format allows flow control.
    */
   readonly scopeRule?: ScopeRule | undefined;
 }
@@ -133,7 +133,10 @@ export interface SchemaView {
    * Whether all nodes can read the data that flow control stores. If omitted, they are assumed to.
    */
   readonly allowsFlow?: (() => boolean) | undefined;
-  /** Whether all nodes support the feature `waits`. If omitted, they are assumed to. */
+  /**
+   * Whether the cluster's storage format allows the flow-control feature `waits`, such as slot
+   * leases for waiting calls. If omitted, it is assumed to.
+   */
   readonly allowsWaits?: (() => boolean) | undefined;
   /**
    * Reports a template that found no value. It is part of the view, so that every entry point that

@@ -1,10 +1,11 @@
 /**
- * Finds units and limits that appear only in the rules, or only in the metadata of handlers.
+ * Finds limit paths and cost units that appear only in the flow-control rules, or only in the
+ * metadata of handlers.
  *
  * A rule can apply through a handler's limit, a call's scope, or a permit, and metadata shows only
- * the first of these. So if no handler's limit starts with a rule's first component, the rule may
- * be meant for a scope, and any handler's cost may count against it. An operator marks a rule for
- * permits with that word in its description.
+ * the first of these. So if no handler's limit starts with a rule's first path component, the rule
+ * may be meant for a scope, and any handler's cost may count against it. An operator marks a rule
+ * as meant for permits by writing "permit" in its description.
  */
 import type { HandlerFlow } from "#core/model/flow/flow-metadata";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
@@ -43,7 +44,10 @@ interface Use {
 
 /** The handlers whose costs may count against a rule. */
 interface Reach {
-  /** Whether some handler's limit has the rule's first component as a fixed text. */
+  /**
+   * Whether some handler's limit path begins with the rule's first component literally, rather than
+   * with a template field.
+   */
   readonly isNamed: boolean;
   readonly uses: readonly Use[];
   readonly units: readonly string[];
@@ -55,8 +59,8 @@ const WORDS_FOR_CALLS = "r rq req request call invocation start run job hit op t
   .flatMap((word) => [word, `${word}s`]);
 const FACTORS: Readonly<Record<string, string>> = { k: "000", m: "000000", b: "000000000" };
 /**
- * Bounds the search for a similar name, which compares the name with each first component of a
- * rule.
+ * Bounds the search for a misspelled name, which compares the name with the first path component of
+ * each rule.
  */
 const COMPARED_ROOTS_MAX = 500;
 const FOR_PERMITS = /permit/i;
@@ -75,8 +79,8 @@ export function findUnmatchedLimits(
     [...byLevel.keys()].flatMap((level) => level.rules.map((rule) => ({ rule, level }))),
     ({ rule }) => rule,
   );
-  // Cache by levels: thousands of tenant rules may be on the same levels, and so reach the same
-  // handlers.
+  // Cache the affected handlers by limit paths: thousands of per-tenant rules may match the same
+  // paths, and so affect the same handlers.
   const reaches = new Map<string, Reach>();
   function reachOf(rule: StoredOrImpliedRule): Reach {
     const levels = byRule.get(rule)?.map(({ level }) => level) ?? [];
@@ -134,8 +138,8 @@ function unitsOf({ cost, used }: Use): readonly string[] {
 }
 
 /**
- * Warns about a rule with a component that needs a hash. Only a template can produce such a value,
- * and no scope or limit key can.
+ * Warns about a rule that matches no call because a path component is not a valid scope name or
+ * limit key. Only a `stet.limit` template can produce such a value.
  */
 function checkPattern(rule: StoredOrImpliedRule): UnmatchedLimit | undefined {
   const text = rule.parts.find((part) => part !== "*" && findScopeNameProblem(part));
@@ -169,7 +173,7 @@ function checkUnits(
     });
 }
 
-/** Guesses what an amount such as `rate 30ktokens/1m` was meant to be. */
+/** Suggests a correction for a rule whose unit looks like a typo, such as `rate 30ktokens/1m`. */
 function adviseOn(unit: string, text: string, costed: readonly string[]) {
   const respell = (written: string) => text.replace(/^\w+ (\d+)[^/]*/, `$1${written}`);
   if (WORDS_FOR_CALLS.includes(unit)) return { advice: `To count calls, write ${respell("")}` };
@@ -247,7 +251,8 @@ function checkCost(
   const counted = use.levels.flatMap(({ counting }) => [...counting.keys()]);
   const lacking = counted.filter((unit) => !use.cost.includes(unit));
   return use.cost.flatMap((unit) => {
-    // A handler whose cost has none of its rules' units escapes all of those rules.
+    // If the handler's cost uses none of the units that its rules count, it escapes all of those
+    // rules, so suggest any of their units.
     const [any] = counted.some((each) => unitsOf(use).includes(each)) ? [] : lacking;
     const meant = counted.includes(unit) ? undefined : (findSimilar(unit, lacking) ?? any);
     const rules = rulesCounting(use, meant).filter((rule) => !reported.has(rule));

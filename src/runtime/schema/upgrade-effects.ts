@@ -24,7 +24,8 @@ export function findUpgradeEffects(snapshot: SchemaSnapshot, format: number): Up
 function effectsOf(service: StoredService, format: number): readonly MetadataEffect[] {
   if (!allows(format, "flow-control")) return describeInForce(service, undefined);
   const rule = declaredScopeRule(service);
-  // If `stet.scope` contains "confined", format 5 ignores its other words too.
+  // Storage format 5 ignores the whole `stet.scope` value if it contains "confined", so all of it
+  // takes effect with the upgrade.
   const isEarly = rule?.isConfined === true && !allows(format, "confined-scopes");
   return [
     ...(isEarly ? describeScope(rule).map((text) => ({ subject: service.name, text })) : []),

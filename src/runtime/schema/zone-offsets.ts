@@ -4,7 +4,10 @@ import type { ZoneOffset } from "#core/model/index";
 const YEARS_BEFORE = 1;
 const YEARS_AFTER = 10;
 const MINUTE_MS = 60_000;
-/** No zone changes its offset and changes it back within a week. */
+/**
+ * Interval at which a zone's offset is sampled. No zone changes its offset and changes it back
+ * within a week.
+ */
 const STEP_MS = 7 * 24 * 60 * MINUTE_MS;
 const OFFSET = /GMT([+-])(\d\d):(\d\d)/;
 

@@ -1,6 +1,8 @@
 import type { Clock, Scheduler } from "#base/clock";
 
-/** A node is busy once its write queues start this many batches within one window. */
+/**
+ * A node counts as busy once its stream write queues start this many batches within `WINDOW_MS`.
+ */
 const BUSY_BATCHES = 10;
 const WINDOW_MS = 10;
 const GATHER_MS = 4;

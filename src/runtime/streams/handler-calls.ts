@@ -22,7 +22,7 @@ export interface HandlerCallContext {
   readonly bounds: StreamBounds;
   readonly appendBytesMax: number;
   readonly nowMs: number;
-  /** A fresh id, which names this call. */
+  /** A newly generated invocation id that identifies this call to `stet.streams`. */
   readonly calleeId: InvocationId;
   readonly caller: CallingHandler | undefined;
   sign(grant: SignedGrant): string;
@@ -36,7 +36,10 @@ type Read = Pick<StreamRequest, "action"> & { readonly answer?: object };
 type Context = HandlerCallContext & { readonly address: StreamAddress };
 
 interface Handler {
-  /** An example of the parameter. Only its members are allowed. */
+  /**
+   * An example of the handler's JSON parameter. Calls may use only the members that the example
+   * has.
+   */
   readonly example: ParameterMembers;
   /** Set if the call is useless without its response, so that a one-way send is refused. */
   readonly needsAnswer?: true;

@@ -38,7 +38,10 @@ export interface LinkCallContext extends LinkContext {
 
 /** The default and the maximum for a link's limit on the size of a POST body. */
 const BODY_BYTES = { usual: 64 * 1024, max: 1024 * 1024 } as const;
-/** The link contains these texts, and must stay short enough for an email. */
+/**
+ * The most bytes for each text in a signed link. The link contains these texts, and must stay short
+ * enough for an email.
+ */
 const TEXT_BYTES_MAX = { value: 512, reason: 512, title: 200, button: 40 } as const;
 const GRANT_BYTES_MAX = 2_000;
 
@@ -112,9 +115,10 @@ function confineById(grant: LinkGrant, scope: string | undefined): LinkGrant | u
 }
 
 /**
- * Builds the grant of a link, or returns a problem as a string.
+ * Builds the grant (the permission) of a signed link, or returns a string that says what is wrong.
  *
- * @param members has `value` as JSON text. Undefined members count as missing.
+ * @param members the request's members, with `value` as JSON text. Undefined members count as
+ *   missing.
  */
 export function readLinkGrant(
   action: LinkAction,
@@ -231,7 +235,10 @@ export function subjectOfLink(target: LinkTarget): LinkSubject {
   return { invocationId: parsed.value, signal: undefined, promise: undefined };
 }
 
-/** Returns the grant to sign. It has the short form once all nodes can read that form. */
+/**
+ * Converts a link's grant to the form that gives a shorter URL. Returns it unchanged until all
+ * nodes can read that form.
+ */
 export function shortenLink(grant: LinkGrant, format: number): LinkGrant {
   if (!allows(format, "short-links")) return grant;
   const isWorkflow = "workflow" in grant.target || undefined;

@@ -46,8 +46,8 @@ export interface StreamRead {
   /** The longest time to wait for data if there is nothing to read. */
   readonly waitMs: number;
   /**
-   * The `born` of the previous page, for a reader that follows the stream. If it is set, this
-   * node's replica may serve the read, although it can lag behind the leader.
+   * The `born` value of the previous page, which identifies the stream that a reader follows. If it
+   * is set, this node's replica may serve the read, although it can lag behind the leader.
    */
   readonly born?: number | undefined;
   /** If true, the read does not extend the stream's TTL. */
@@ -57,8 +57,8 @@ export interface StreamRead {
 /** An append or a reset, in the form that readers receive. */
 export interface ReadAppend extends StreamMessages {
   /**
-   * The hash of the offset after this append. In the view `all`, positions count up from the page's
-   * `from`.
+   * The `hash` part of the stream offset after this append. In the view `all`, the offset's
+   * `position` counts up from the page's `from`.
    */
   readonly after: number;
   /** Set only for a reset: the number of messages that readers must discard. */
@@ -254,7 +254,11 @@ export class StreamService {
   }
 }
 
-/** @throws ServerError `KEY_DESTROYED`, `SEALED_DATA_DAMAGED` */
+/**
+ * Converts a stored page to the form that readers receive: decrypted, and with resets as messages.
+ *
+ * @throws ServerError `KEY_DESTROYED`, `SEALED_DATA_DAMAGED`
+ */
 function readable(page: StoredStreamPage, encryption: Encryption | undefined): StreamPage {
   if (encryption === undefined && page.chunks.every(({ drop }) => drop === undefined)) return page;
   const chunks = page.chunks.map(({ data: stored, count, after, drop }) => {

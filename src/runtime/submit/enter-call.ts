@@ -122,7 +122,8 @@ export function admitCall(
     const text = `${describeMissingScope(target.service)}, and the call has none`;
     throw new IngressError("SCOPE_REQUIRED", text);
   }
-  // The partition would refuse the call too, but only after later records have been submitted.
+  // Check the scope here. The partition would refuse the call too, but only after later ingested
+  // records have been submitted.
   const problem = problemOfScope?.(scope);
   if (problem !== undefined) throw new IngressError(problem.code, problem.message);
   return { entry, key, scope, idempotencyKey, target };
@@ -153,8 +154,8 @@ export function submitCall(
 }
 
 /**
- * Checks the content of a call and builds its command. Records use this instead of `prepareCall`,
- * since they pass the `RecordGate` before `submitCall`.
+ * Checks the content of a call and builds its command. Ingested records use this instead of
+ * `prepareCall`, since they must pass the `RecordGate` before `submitCall`.
  */
 export function buildCommand(
   { entry, target, idempotencyKey: givenKey }: AdmittedCall,

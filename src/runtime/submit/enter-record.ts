@@ -1,4 +1,4 @@
-/** Helpers for turning a record from a numbered source into a call, or refusing it. */
+/** Helpers for turning an ingested record, such as a Kafka message, into a call, or refusing it. */
 
 import type { ErrorCode } from "#core/errors/index";
 import type { RecordProgress, RecordStream } from "#runtime/calls/record-stream";
@@ -28,8 +28,8 @@ export function refusedRecord(offset: number, { code, message }: IngressError): 
 const FINAL_CODES: readonly ErrorCode[] = ["KEY_DESTROYED", "INVALID_ARGUMENT", "LIMIT_EXCEEDED"];
 
 /**
- * Returns the refusal for a final error. Returns undefined for any other error, which ends the
- * stream so that the sender retries the record.
+ * Returns the refusal of an ingested record if the error is not retryable. Returns undefined for
+ * any other error, which ends the ingest stream so that the sender retries the record.
  */
 export function finalRefusalOf(offset: number, error: unknown): RefusedRecord | undefined {
   const isFinal = error instanceof IngressError && FINAL_CODES.includes(error.code);
@@ -37,8 +37,8 @@ export function finalRefusalOf(offset: number, error: unknown): RefusedRecord | 
 }
 
 /**
- * Yields the outcomes of a stream's records. Stops accepting records when the node begins to shut
- * down.
+ * Yields the outcomes of the records in an ingest stream. Stops accepting records when the node
+ * begins to shut down.
  */
 export async function* progressOf(
   stream: RecordStream<RefusedRecord>,

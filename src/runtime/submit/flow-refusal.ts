@@ -39,6 +39,8 @@ function describe(problem: FlowProblem): string {
 }
 
 /**
+ * Builds a call, or throws if it is invalid.
+ *
  * @throws IngressError if the call does not state its cost, or if its priority or list is invalid
  */
 export function acceptCall(entry: HandlerEntry, call: NewCall, sources: IdSources): BuiltCall {
@@ -63,6 +65,7 @@ export function refusalOfLimit(failure: Failure, code: ErrorCode = "LIMIT_EXCEED
 export function retryAfterHeader({ code, metadata }: Failure): readonly string[] {
   if (code !== TOO_MANY_CALLS) return [];
   const seconds = metadata?.find(([name]) => name === RETRY_AFTER)?.[1] ?? "";
-  // Handlers can produce such a failure too, so arbitrary text must not become a header.
+  // Accept only digits: handlers can produce such a failure too, and their arbitrary text must not
+  // become a header.
   return /^\d{1,10}$/.test(seconds) ? [RETRY_AFTER, seconds] : [];
 }

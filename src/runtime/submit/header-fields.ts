@@ -52,15 +52,15 @@ export function recordHeaders(
   const recorded: Header[] = [["x-restate-ingress-path", hideSignedTokens(ingressPath)]];
   for (let i = 0; i + 1 < headers.length; i += 2) {
     const name = headers[i] as string;
-    // A page that was opened with a token sends it in `referer`, and proxies copy paths into
-    // headers.
+    // Mask signed tokens in every header: a page that was opened with a token sends it in
+    // `referer`, and proxies copy paths into headers.
     const value = hideSignedTokens(headers[i + 1] as string);
     switch (name) {
       case "connection":
       case "host":
       case "idempotency-key":
       case "idempotency-expires":
-      // Stet sets these two headers on the calls of schedules.
+      // Callers may not set these two headers, which Stet adds to the calls that schedules make.
       case "stet-schedule":
       case "stet-due":
         continue;

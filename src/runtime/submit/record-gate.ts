@@ -1,5 +1,6 @@
 /**
- * Checks a numbered record before it is sent to its partition. `Ingest` and subscriptions use it.
+ * Checks an ingested record, such as a Kafka message, before it is sent to its partition. `Ingest`
+ * and subscriptions use this check.
  */
 import type { Clock } from "#base/clock";
 import { hashOfText } from "#core/model/flow/call-template";
@@ -26,11 +27,17 @@ export interface GatePartitions extends Pick<PartitionInspection, "inspect" | "p
   readonly rules: { readonly known: readonly PartitionRule[] | undefined };
 }
 
-/** A leader's response to a query about the id of an invocation or a group. */
+/**
+ * A partition leader's response to a query about whether an invocation id or call group id is in
+ * use.
+ */
 interface IdStatus {
   /** Whether an invocation has this id, which makes a record with the same id a duplicate. */
   readonly isTaken: boolean;
-  /** The id of that invocation or of the group's runner, unless it has ended. */
+  /**
+   * The id of the invocation with the queried id, or of the invocation that runs for the queried
+   * call group. Undefined if it has ended.
+   */
   readonly unfinishedId?: InvocationId | undefined;
 }
 
@@ -43,8 +50,8 @@ interface Admitted {
 
 const INSPECTOR = "records.id-status";
 /**
- * The gate remembers the last record of at most this many groups, for half the time that a group's
- * coordinator waits for a previous record.
+ * Most call groups whose last ingested record the gate remembers. It keeps each record for half the
+ * time that a group's coordinator partition waits for a preceding record.
  */
 const RECENT_MAX = 20_000;
 const RECENT_MS = RECORD_ORDER.waitMs / 2;
@@ -61,18 +68,19 @@ export const GATE_INSPECTORS: Readonly<Record<string, Inspector>> = {
 };
 
 /**
- * Refuses records that waiting cannot help, before they become durable.
+ * Refuses ingested records that could not succeed by waiting, before they become durable.
  *
- * A durable record waits for its limits and its group instead of being refused, since its sender
- * has moved on. So the gate refuses two cases in advance: a cost that can never fit, and a call to
- * a busy `refuse` singleton. It also gives each record its position in its group.
+ * A durable record waits for its limits and its call group instead of being refused, since its
+ * sender has moved on. So the gate refuses two cases in advance: a cost that can never fit a limit,
+ * and a call to a busy singleton in the mode `refuse`. It also gives each record its position in
+ * its call group.
  *
- * Each sender has its own gate. The gate does nothing until the cluster has format 6.
+ * Each sender has its own gate. The gate does nothing until the cluster has storage format 6.
  */
 export class RecordGate {
   readonly #partitions: GatePartitions;
   readonly #clock: Clock;
-  /** The last record of each group and source, oldest first. */
+  /** The last admitted record for each call group and record source, oldest first. */
   readonly #recent = new Map<string, Admitted>();
   #source: { readonly name: string; readonly hash: string } | undefined;
 
@@ -86,7 +94,10 @@ export class RecordGate {
     return refusingGroupOf(request) !== undefined || this.#findExcess(request) !== undefined;
   }
 
-  /** Whether `findRefusal` depends on a record that this gate admitted recently. */
+  /**
+   * Whether this gate recently admitted a record for the same singleton, on which the result of
+   * `findRefusal` then depends.
+   */
   followsRecent(request: InvocationRequest): boolean {
     return this.#recentOf(refusingGroupOf(request)) !== undefined;
   }
@@ -101,8 +112,8 @@ export class RecordGate {
   }
 
   /**
-   * Notes that a record will be submitted, and returns its position if its group needs one. Call
-   * this once for each record, in order.
+   * Notes that an ingested record will be submitted, and returns its position if its call group
+   * needs that to keep records in order. Call this once for each record, in order.
    *
    * @param source the name of the sequence within which the offsets increase
    */
@@ -113,11 +124,13 @@ export class RecordGate {
   ): SourceRecordPosition | undefined {
     const group = dueGroupOf(request);
     const isOrdered = group?.mode !== "refuse";
-    // The calls of one key share a partition with their group, and so keep their order.
+    // A call group of a single object key needs no positions: its calls go to the group's own
+    // partition, and so keep their order.
     if (group === undefined || (isOrdered && group.isOfKey === true)) return undefined;
     const key = isOrdered ? `${group.id}/${source}` : group.id;
     const recent = this.#recentOf(key);
-    // A source that is read again from an earlier offset begins a new chain.
+    // If the source is read again from an earlier offset, the record has no predecessor to wait
+    // for.
     const last = recent !== undefined && recent.offset < offset ? recent : undefined;
     const sentMs = Math.floor(this.#clock.nowMs());
     const chainMs = last?.chainMs ?? sentMs;
@@ -140,7 +153,8 @@ export class RecordGate {
   async #findBusySingleton(request: InvocationRequest): Promise<IngressError | undefined> {
     const groupId = refusingGroupOf(request);
     if (groupId === undefined) return undefined;
-    // The last record may be durable, and not have reached its group yet.
+    // Also check the last admitted record: it may be durable, but not have reached its singleton
+    // group yet.
     for (const id of [this.#recentOf(groupId)?.id, groupId]) {
       const unfinishedId = id && (await this.#statusOf(id)).unfinishedId;
       if (unfinishedId)
@@ -184,7 +198,10 @@ export function withPosition(
   return position === undefined ? request : changeGroup(request, { position });
 }
 
-/** The id of a record's group, if that is a `refuse` singleton. */
+/**
+ * Returns the id of an ingested record's call group, if that group is a singleton that refuses
+ * calls while it is busy.
+ */
 export function refusingGroupOf(request: InvocationRequest): InvocationId | undefined {
   const group = dueGroupOf(request);
   return group?.mode === "refuse" ? group.id : undefined;

@@ -12,8 +12,8 @@ export interface AuditFields {
   /** The object of the request. Its parts are printed with slashes between them. */
   readonly target?: readonly AuditValue[];
   /**
-   * This name is reserved: `verify-chain.ts` finds restores by this member, also in earlier
-   * versions.
+   * This field name is reserved, because `verify-chain.ts` recognizes restore entries by it, also
+   * in earlier versions.
    */
   readonly operation?: never;
   /** All other fields become the `details` of the entry. */

@@ -20,8 +20,8 @@ export interface AuditLogOptions extends AuditQueueOptions {
 /** The information about a request that is available when it has ended. */
 export interface AuditEnd extends PrintedAuditFields {
   /**
-   * The identity that signed in or out. If it is set, the request gets an entry even though anyone
-   * may send it.
+   * The identity that signed in or out. If it is set, the request gets an audit entry although it
+   * requires no authentication.
    */
   readonly identity?: AuditEvent["identity"];
   /** The error code of the response. */
@@ -38,8 +38,8 @@ const REFUSALS_MS = 1_000;
 const READS_MS = 60_000;
 const MAINTENANCE_MS = 60 * 60_000;
 /**
- * A call gets its entry after this long at the latest, since calls may wait for days and the
- * partition keeps a list of all unfinished changes.
+ * A handler call gets its audit entry after this long at the latest, since calls may wait for days
+ * and the audit partition keeps a list of all unfinished requests.
  */
 const CALL_MS_MAX = 60_000;
 
@@ -53,7 +53,9 @@ export class AuditLog {
   readonly #queue: AuditQueue;
   readonly #reads: RepeatCoalescer<Ended>;
   readonly #refusals: RepeatCoalescer<Ended>;
-  /** Counts the refusals that exceed the budget, by port. */
+  /**
+   * Counts, by port, the refused requests that exceed the rate limit for individual audit entries.
+   */
   readonly #others: RepeatCoalescer<Ended>;
   readonly #budget: RefusalBudget;
   #begunCount = 0;
@@ -71,8 +73,8 @@ export class AuditLog {
       windowMs: REFUSALS_MS,
       report: (refused, count) => this.#addRefusal(refused, count),
     });
-    // An empty batch shows the partition that unfinished changes from this node's previous run will
-    // never end.
+    // Send an empty batch at startup. It shows the audit partition that this node has restarted, so
+    // its unfinished requests from before will never end.
     if (this.isOn) this.#queue.sendEmpty();
     this.#scheduleMaintenance();
   }

@@ -21,8 +21,8 @@ export async function recordJoin(
       target,
       address: connection.remoteAddress,
     };
-    // Anyone may send a join request, but only holders of a token cause entries without a rate
-    // limit.
+    // Only a successful join, which needs a token, is audited without a rate limit, since anyone
+    // may send a join request.
     return await log.record(
       event,
       () => certificate,

@@ -1,7 +1,10 @@
 import { TOOL_REQUESTS } from "#base/tool-requests";
 import type { AuditFields, AuditValue } from "./audit-fields.ts";
 
-/** Returns the audit fields for a request to a tool service, on either port. */
+/**
+ * Returns the audit fields for a cluster management request from a `stet` command, on the admin
+ * port or the node port.
+ */
 export function toolAuditFields(
   service: string,
   request: Readonly<Record<string, unknown>>,

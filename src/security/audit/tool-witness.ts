@@ -10,7 +10,10 @@ import { toolAuditFields } from "./tool-audit-fields.ts";
 /** The identity of callers where no certificate is required. */
 const ANYONE: Identity = { name: "anyone", proof: "open", roles: ["admin"] };
 
-/** Records the requests that commands send directly to the node port, bypassing the admin API. */
+/**
+ * Writes audit entries for the requests that `stet` commands send directly to the node port,
+ * bypassing the admin API.
+ */
 export function toolWitness(log: AuditLog, findHolder: FindCertificateHolder): ToolCallAuditor {
   const identityOf = (connection: ToolCall["connection"]): Identity | undefined => {
     const holder = findHolder(connection);
@@ -18,10 +21,11 @@ export function toolWitness(log: AuditLog, findHolder: FindCertificateHolder): T
   };
   return {
     carryOut({ operation, connection, request }, run) {
-      // Services that have no dry run have already refused this flag.
+      // The flag can be trusted: a service that does not support dry runs has already refused a
+      // request that sets it.
       const isDryRun = request["isDryRun"] === true;
-      // Every command sends this dry run to find a cluster member. A node with an audit log is a
-      // member and refuses it, so it gets no entry.
+      // Every `stet` command sends a dry run of provisioning to find a cluster member. Do not audit
+      // it: a node with an audit log is already a member, and refuses it.
       const isProbe = isDryRun && operation.name === "cluster.provision";
       if (!log.isOn || isProbe) return run();
       const fields = { ...printAuditFields(toolAuditFields(operation.name, request)), isDryRun };

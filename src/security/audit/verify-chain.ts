@@ -4,8 +4,8 @@ import type { AuditPosition, AuditRow } from "#core/api-types/audit";
 /** A position in the audit log that an earlier verification saw. */
 export interface KnownAuditPosition extends AuditPosition {
   /**
-   * The time of the last restore in the log at that verification. Only a later restore can have
-   * undone the position.
+   * The time of the last restore entry that the earlier verification saw. Only a later restore can
+   * explain why the log no longer has this position.
    */
   readonly restoredAtMs?: number | undefined;
 }
@@ -46,7 +46,10 @@ export class AuditChainVerifier {
     this.#known = known;
   }
 
-  /** The position before the first entry, as that entry states it in `number` and `previous`. */
+  /**
+   * The number and hash of the entry before the first verified entry, as derived from that entry's
+   * `number` and `previous`.
+   */
   get start(): AuditPosition | undefined {
     return this.#first;
   }
@@ -108,8 +111,8 @@ export class AuditChainVerifier {
   /** Whether the known position is later than the moment that a restore went back to. */
   #isKnownAfter({ number, restored_moment: moment = "" }: AuditRow): boolean {
     if (this.#known === undefined) return false;
-    // A cluster that an earlier version restored gets the restore entry only at its upgrade, so
-    // compare the times too.
+    // Compare the times too: if an earlier version restored the cluster, the restore entry is
+    // written only at the upgrade, after other new entries.
     return this.#known.number >= number || (this.#earliestMs ?? 0) > Date.parse(moment);
   }
 

@@ -100,7 +100,7 @@ export class Authorizer {
     return identity && isAllowed(identity, operation) ? identity : undefined;
   }
 
-  /** Passes on the records of a stream no faster than the rate of their sender allows. */
+  /** Throttles a stream of ingested records to the request rate of their sender. */
   pace<T>(records: AsyncGenerator<T>, identity: Identity, signal: AbortSignal): AsyncGenerator<T> {
     const rate = this.#rateOf(identity);
     if (rate === undefined) return records;
@@ -145,7 +145,8 @@ export class Authorizer {
     identity: VerifiedIdentity,
   ): VerifiedIdentity {
     const rate = this.#rateOf(identity);
-    // Handlers that dial in are exempt, since they send a request for each call that they receive.
+    // Handlers that connect to Stet themselves (dial-in) are not rate limited, since they send a
+    // request for each call that they receive.
     if (rate !== undefined && operation !== INGRESS_OPERATIONS.serve) {
       const waitMs = this.#count(identity, rate);
       const refusal = { operation, credentials, identity, code: "RATE_LIMITED" } as const;

@@ -114,8 +114,8 @@ export function removeToken(tokens: TokenList, name: string, opens: boolean): To
 }
 
 /**
- * Whether there is an admin token without limits or expiry. An expiring token could leave the
- * cluster without an admin, and a limited token cannot create tokens.
+ * Whether there is an admin token without restrictions or expiry. An expiring token could leave the
+ * cluster without an admin, and a restricted token cannot create tokens.
  */
 function hasAdmin(tokens: TokenList): boolean {
   return tokens.some(

@@ -26,8 +26,8 @@ export class TokenRegistry {
   readonly #document: VersionedDocument<TokenList>;
   #byHash: ReadonlyMap<string, StoredToken> = new Map();
   /**
-   * Caches the tokens that were presented since the last change, since hashing is too slow for a
-   * small call.
+   * Caches the tokens by secret until the token list changes, since hashing the secret on every
+   * request is too slow.
    */
   #bySecret = new Map<string, StoredToken>();
 

@@ -56,7 +56,7 @@ export function withoutCredentials(
 
 /** Returns a header's value without credentials, or undefined if nothing remains. */
 function restOf(name: string, value: string, secrets: readonly string[]): string | undefined {
-  // Handlers that dial in authenticate with this header.
+  // Handlers that connect to Stet themselves (dial-in) send their credential in this header.
   if (name === "stet-secret") return undefined;
   if (name !== "cookie") return hasAny(value, secrets) ? undefined : value;
   const others = value

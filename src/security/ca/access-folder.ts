@@ -61,7 +61,7 @@ export class AccessFolder {
     const draft = `${path}.new`;
     const mode = PUBLIC.has(file) ? 0o644 : 0o600;
     writeFileSync(draft, text, { mode, flush: true });
-    // A draft left by an interrupted write would otherwise keep its old mode.
+    // A temporary file left by an interrupted write would otherwise keep its old mode.
     chmodSync(draft, mode);
     renameSync(draft, path);
     // Sync the folder too: other nodes rely on this write, even after a power failure.

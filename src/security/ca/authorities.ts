@@ -104,9 +104,9 @@ export function announceAuthorities({ all }: Authorities, key: string): Authorit
 }
 
 /**
- * Returns the announced authorities if they are a later step, and are signed by an authority that
- * this node trusts. A node's signature is not enough, since a stolen node could then never be
- * locked out.
+ * Returns the announced certificate authorities if they are a later step of the CA renewal, and are
+ * signed by a CA that this node trusts. A node's signature is not enough, since a stolen node could
+ * then never be locked out.
  */
 export function readNewerAuthorities(
   present: Authorities,

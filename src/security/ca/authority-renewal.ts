@@ -147,8 +147,8 @@ export class AuthorityRenewal {
   }
 
   /**
-   * Checks that a renewal whose new key is lost may begin again, which requires that no node
-   * depends on that key.
+   * Checks that a CA renewal may start over because the new CA's key is lost. No node may have that
+   * key, or a certificate issued with it.
    */
   async #requireKeyLost(held: Held): Promise<void> {
     const answers = await this.#options.askNodes(announceAuthorities(held, held.key));

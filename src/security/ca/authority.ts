@@ -154,7 +154,10 @@ export class CertificateAuthority {
     return (await this.#issue(request, { name, hosts, kind: "node" })) + others;
   }
 
-  /** Issues a certificate to a tool. The caller must have authorized the request. */
+  /**
+   * Issues a client certificate for a tool, such as the `stet` command. The caller must have
+   * authorized the request.
+   */
   certifyTool(name: string, request: string, roles: readonly Role[] = []): Promise<string> {
     return this.#issue(request, { name, hosts: [], kind: "tool", roles });
   }
@@ -172,8 +175,8 @@ export class CertificateAuthority {
       throw new ServerError("CERTIFICATE_REFUSED", "Another authority has issued the certificate");
     }
     const name = commonNameOf(present);
-    // This node may renew its own expired certificate: it may have been down for long, and no other
-    // node has the key.
+    // This node may renew its own expired certificate: it may have been down for a long time, and
+    // no other node has the CA's key.
     const isOwn = folder.read("certificate") === pem;
     if (!isOwn && Date.parse(present.validTo) < clock.nowMs()) {
       throw new ServerError("CERTIFICATE_REFUSED", `The certificate of "${name}" has expired`);

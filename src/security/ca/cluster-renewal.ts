@@ -34,8 +34,8 @@ export function openAuthorityRenewal(
       const nodes = cluster.membership.nodes().filter((node) => node.storageState !== "gone");
       const askAll = (some: readonly NodeInfo[]) =>
         Promise.all(some.map((node) => ask(cluster, node, { announcement })));
-      // Query each machine's first node first, since it writes the files that the machine's other
-      // nodes read.
+      // Query the primary node of each machine first, since it writes the certificate files that
+      // the machine's other nodes read.
       const firsts = await askAll(nodes.filter(isFirstOnMachine));
       const others = await askAll(nodes.filter((node) => !isFirstOnMachine(node)));
       return [...firsts, ...others].sort((a, b) => a.name.localeCompare(b.name));
@@ -43,7 +43,7 @@ export function openAuthorityRenewal(
   });
 }
 
-/** Whether a node is the first of its machine. */
+/** Whether a node is the primary node of its machine, or the only node there. */
 export function isFirstOnMachine({
   machine,
   nodeName,

@@ -37,8 +37,8 @@ export interface NodeTrustOptions {
   readonly folder: AccessFolder;
   readonly logger: Logger;
   /**
-   * Whether this node writes the files. That is so if `stet access` created them and the node is
-   * the first of its machine.
+   * Whether this node writes the certificate files. It does if `stet access` created them and the
+   * node is the primary node of its machine.
    */
   readonly isOwner: boolean;
   /** Makes the node use the current contents of its files, and returns them as PEM. */
@@ -89,7 +89,8 @@ async function follow(
   const own = new X509Certificate(certificate);
   const later = readNewerAuthorities(before, announcement);
   if (later !== undefined) {
-    // Applying this announcement would lock the node out.
+    // Refuse an announcement that drops the issuer of this node's certificate, since it would lock
+    // the node out.
     if (!later.all.some((authority) => hasIssued(authority, own))) {
       throw new Error("Its certificate comes from an authority that is no longer trusted");
     }

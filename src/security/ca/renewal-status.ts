@@ -60,15 +60,16 @@ export function listPending({ nodes }: Pick<RenewalStatus, "nodes">): string {
 }
 
 /**
- * Returns what a node still needs for the current step. A node that is a step ahead needs nothing,
- * since this node may hold a copy of the key and have missed that step.
+ * Describes what a node still lacks for the current step of the CA renewal. A node that is a step
+ * ahead lacks nothing, since this node may hold a copy of the CA key and have missed that step.
  */
 function findLack({ step, all, issuer, oldest, newest }: Authorities, { trusted }: NodeTrust) {
   const known = new Set(trusted.map(({ fingerprint }) => fingerprint));
   const needed = step === "switching" ? [issuer] : all;
   const unknown = needed.find(({ fingerprint256 }) => !known.has(fingerprint256));
   if (unknown !== undefined) return `does not trust ${unknown.subject.replace(/^CN=/, "")} yet`;
-  // A node keeps a certificate that an external authority issued.
+  // `own` is undefined if an external CA issued the node's certificate, which then needs no
+  // replacing.
   const own = trusted.find(({ isIssuer }) => isIssuer);
   const issuers = [issuer.fingerprint256, newest.fingerprint256];
   if (own !== undefined && !issuers.includes(own.fingerprint)) {

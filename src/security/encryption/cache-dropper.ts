@@ -13,7 +13,10 @@ import type { ClusterKeys } from "./index.ts";
 const SERVICE = "encryption.drop-caches";
 const TIMEOUT_MS = 2_000;
 
-/** A message saying that these nodes have discarded the first `destroyedCount` destroyed keys. */
+/**
+ * A message saying that these nodes have removed the first `destroyedCount` destroyed encryption
+ * keys from memory.
+ */
 interface Followed {
   readonly destroyedCount: number;
   readonly nodeIds: readonly number[];
@@ -26,8 +29,8 @@ export class CacheDropper {
   readonly #keys: Keys;
   readonly #cluster: Pick<Cluster, "calls" | "membership">;
   /**
-   * For each node, the number of destroyed keys that it had discarded before this node last dropped
-   * its caches.
+   * For each node, the number of destroyed encryption keys that it had removed from memory when
+   * this node last dropped its caches.
    */
   readonly #counts = new Map<number, number>();
 

@@ -83,8 +83,8 @@ export class ClusterKeys {
   #keyDocument: KeyDocument | undefined;
   #version = 0;
   /**
-   * Starts without keys, and so encrypts nothing. The getter withholds it until this node is
-   * certain that this is right.
+   * The current encryption. At first it has no keys and encrypts nothing, so the getter throws
+   * until this node has established whether the cluster encrypts.
    */
   #encryption = new Encryption(undefined, false);
   #peers: Peers | undefined;
@@ -207,7 +207,8 @@ export class ClusterKeys {
     const before = this.#keyDocument;
     this.#keyDocument = keyDocument;
     this.#version = version;
-    // A fresh `Encryption` has no destroyed key in memory, and no cached contents of such a key.
+    // Replace the `Encryption` object, so that no destroyed key and no contents cached under such a
+    // key stay in memory.
     this.#encryption = new Encryption(
       keyDocument && keyRingOf(keyDocument),
       keyDocument?.isActive === true,

@@ -32,8 +32,8 @@ const LOST = "(encrypted, and its key was destroyed)";
 const DAMAGED = "(encrypted, and damaged)";
 const CUT = "(encrypted, and too long)";
 /**
- * Matches a schedule's note of a failed call: the code, the start of the message, and the
- * truncation marker.
+ * Matches the text that a schedule stores about a failed call: the error code, the start of the
+ * encrypted message, and the truncation marker.
  */
 const FAILED_CALL = new RegExp(
   `^(\\[\\d+\\] )(${ENCRYPTED_TEXT}[\\w-]+)(… \\(\\d+ more characters\\))?$`,
@@ -162,8 +162,8 @@ export class ContentDecryptor {
   }
 
   /**
-   * Decrypts the reason of a failed call. All other reasons are plain text from the state machine,
-   * with names that users chose.
+   * Decrypts the reason that a schedule stores for a failed call. Other reasons are returned
+   * unchanged: they are plain text from the state machine, with names that users chose.
    */
   #reason(reason: string | undefined): string | undefined {
     const [, code, message = "", cut] = FAILED_CALL.exec(reason ?? "") ?? [];
@@ -226,8 +226,8 @@ export class ContentDecryptor {
 }
 
 /**
- * Returns the encrypted kind of a payload. For an external call, the payload also contains the
- * headers.
+ * Returns which of the `ENCRYPTED_KINDS` an input payload has. The payload of an external call is
+ * of the kind `input`, which also contains the headers.
  */
 function kindOfInput(payload: Uint8Array): number {
   return encryptedKindOf(payload) === ENCRYPTED_KINDS.input

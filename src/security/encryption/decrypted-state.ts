@@ -18,8 +18,9 @@ type TableDecryptors<Table> = [WithContents<Table>] extends [never]
 type Method = (...parameters: never[]) => unknown;
 
 /**
- * Forces a decision for every table: a new table does not compile until it has an entry here. A
- * method of the state itself that returns contents never compiles, and must move to a table.
+ * Maps each table of the partition state to its decryptors, so that a new table does not compile
+ * until it has an entry. A method of `PartitionState` itself that returns user contents never
+ * compiles, and must move to a table.
  */
 type Decryptors = {
   readonly [Name in keyof PartitionState as PartitionState[Name] extends Method

@@ -32,7 +32,10 @@ export class ContentEncryptor {
   readonly #scope: string | undefined;
   readonly #series: string | undefined;
 
-  /** @param series within one series, equal values and texts encrypt to equal bytes */
+  /**
+   * @param series makes encryption deterministic: equal values and texts with the same series name
+   *   encrypt to equal bytes
+   */
   constructor(encryptor: Encryptor, scope: string | undefined, series?: string) {
     this.#encryptor = encryptor;
     this.#scope = scope;
@@ -158,8 +161,8 @@ export class ContentEncryptor {
   }
 
   /**
-   * Encrypts a batch's result both whole and in parts, since the state machine cannot divide an
-   * encrypted result.
+   * Encrypts the result of a batch of calls both whole and as one part per call, since the state
+   * machine cannot split an encrypted result.
    */
   #dividing(lengths: readonly number[]): ContentChange {
     return {
@@ -196,7 +199,8 @@ export class ContentEncryptor {
       const callee =
         scope === this.#scope ? this : new ContentEncryptor(this.#encryptor, scope, this.#series);
       const headers = call.headers.map((header) => callee.header(header));
-      // The journal and the callee share one encrypted copy, unless the callee has a different key.
+      // The journal entry and the callee's input share one encrypted copy of the payload, unless
+      // the callee's scope has a different encryption key.
       const payload = callee === this ? command.call.payload : callee.value(call.payload);
       command = { ...command, call: { ...call, headers, payload } };
     }

@@ -34,7 +34,7 @@ const KIND_BYTE = ENCRYPTED_MARK_BYTES - 1;
 const SESSION_BYTES = 8;
 const NONCE_END = HEAD_BYTES + 12;
 const TAG_BYTES = 16;
-/** The number of nonces in one session. No nonce may be used twice. */
+/** The number of nonces with one random prefix. No nonce may be used twice. */
 const NONCES_MAX = 2 ** 32;
 /**
  * The number of recently encrypted contents to cache, since the same node decrypts most of them
@@ -45,7 +45,7 @@ const RECENT_BYTES_MAX = 1_024;
 const CHUNK_BYTES = 8 * 1024;
 const SHARED_BYTES_MAX = 1_024;
 
-/** A byte that never occurs in UTF-8. */
+/** A separator byte that never occurs in UTF-8, so that it cannot be confused with text. */
 const NO_TEXT = Uint8Array.of(0xff);
 
 const encoder = new TextEncoder();
@@ -55,9 +55,9 @@ const TEXT_PREFIX = "sealed:";
 /**
  * Encrypts and decrypts single values.
  *
- * It decrypts a field as a whole, and only as the kind that the field holds. Users may have stored
- * bytes that begin with the encryption mark before the cluster began to encrypt. Such bytes lack a
- * valid tag, and are returned unchanged.
+ * It decrypts a field only as a whole, and only as the kind of content that the field holds. Before
+ * the cluster began to encrypt, users may have stored bytes that begin with the prefix of encrypted
+ * values. Such bytes lack a valid authentication tag, and are returned unchanged.
  */
 export class Encryptor {
   readonly #keys: KeyRing | undefined;
@@ -89,8 +89,8 @@ export class Encryptor {
    * Encrypts a value with the key of a scope. If that key was destroyed, it uses a throwaway key,
    * so the value is unreadable like the scope's earlier values.
    *
-   * @param series within one series, equal values encrypt to equal bytes, which reveals that a
-   *   value repeats
+   * @param series makes encryption deterministic: equal values with the same series name encrypt to
+   *   equal bytes, which reveals that a value repeats
    */
   encrypt(
     scope: string | undefined,
@@ -280,8 +280,8 @@ export class Encryptor {
  */
 function recentForm(plain: Uint8Array, kind: number): Uint8Array | undefined {
   if (plain.length > RECENT_BYTES_MAX) return undefined;
-  // An input was encoded only for this encryption. Other values are copied, since they may be a
-  // small view of a large request.
+  // A call's input needs no copy, since its buffer was created only for this encryption. Other
+  // values are copied, since they may be a small view of a large request.
   return kind === ENCRYPTED_KINDS.input ? plain : new Uint8Array(plain);
 }
 
@@ -324,8 +324,8 @@ function bytesOfText(text: string): Buffer {
 }
 
 /**
- * Derives a nonce from the value, so that different values under one key get different nonces. The
- * series "" is only for texts.
+ * Derives a nonce from the value and its series name, for deterministic encryption. Different
+ * values under one key get different nonces. The empty series name is only for texts.
  */
 function nonceFrom(key: KeyObject, series: string, plain: Uint8Array): Uint8Array {
   const hmac = createHmac("sha256", key);

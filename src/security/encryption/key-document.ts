@@ -10,8 +10,9 @@ import { decrypt, encrypt, type MasterKey } from "./master-key.ts";
 /** A signed receipt that proves that a key was destroyed. */
 export interface KeyDestruction extends SignedReceipt {
   /**
-   * Set while the backups may still have the key, so that the receipt is not handed out. A draft is
-   * signed anyway, since nodes of earlier versions ignore this flag and hand out what is stored.
+   * Set while backups may still have the destroyed key, so that the receipt is not handed out yet.
+   * The receipt is signed anyway, since nodes of earlier versions ignore this flag and hand out
+   * what is stored.
    */
   readonly isDraft?: true | undefined;
 }
@@ -45,7 +46,10 @@ const DESTROYED_MAX = 1_000;
 const ROTATIONS_MAX = 65_535;
 const ROTATED_SCOPES_MAX = 10_000;
 
-/** The data that a scope's key never encrypted. Every receipt lists it. */
+/**
+ * The kinds of data that a scope's key never encrypted. Every receipt for a destroyed key lists
+ * them.
+ */
 const NOT_COVERED = [
   "names of services, handlers and steps, keys of objects and state, and idempotency keys",
   "names of the scope, and of its promises, signals and schedules",

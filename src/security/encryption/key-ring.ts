@@ -5,7 +5,8 @@ import { KeyTree, type StoredTree } from "./key-tree.ts";
 export interface KeySecrets {
   readonly tree: StoredTree;
   /**
-   * The HMAC key that maps scope names to leaves of the tree, so that key numbers reveal no names.
+   * The HMAC key that maps scope names to leaves of the key tree, so that the key number in an
+   * encrypted value does not reveal its scope.
    */
   readonly naming: string;
   /** Private key for receipts (PKCS#8 in base64). */
@@ -46,7 +47,7 @@ export class KeyRing {
   readonly #rotations: ReadonlyMap<string, number>;
   readonly #byScope = new Map<string, ScopeKey>();
   readonly #byNumber = new Map<string, CipherKeys | undefined>();
-  /** The scopes of `#byScope` by their leaves. */
+  /** The names of the cached scopes, by their leaf in the key tree. */
   readonly #byLeaf = new Map<string, string>();
 
   /**
@@ -71,8 +72,8 @@ export class KeyRing {
   }
 
   /**
-   * Returns the scope of a key number, if it is `""` or this node has the scope cached. A user
-   * cannot guess such a number.
+   * Returns the scope whose key has this number, if it is the empty scope or this node has the
+   * scope's key cached. A user cannot guess such a number.
    */
   scopeOf(number: Buffer): string | undefined {
     this.ofScope("");

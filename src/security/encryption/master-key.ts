@@ -69,8 +69,8 @@ function readKey(setting: string, file: string): Buffer {
 }
 
 /**
- * Returns a master key that calls an external program for a key service. The program reads one line
- * and prints its result.
+ * Returns a master key that wraps and unwraps by running an external program, such as the client of
+ * a key management service. The program reads one line and prints its result.
  */
 function commandKey(command: readonly string[]): MasterKey {
   const mark = createHash("sha256").update(JSON.stringify(command)).digest("hex");
@@ -78,8 +78,8 @@ function commandKey(command: readonly string[]): MasterKey {
     Buffer.from(await run(command, "unwrap", wrapped), "base64");
   const wrap = async (plain: Buffer) => {
     const wrapped = await run(command, "wrap", plain.toString("base64"));
-    // Check the round trip now. The node keeps the key in memory, and would otherwise notice its
-    // loss only at the next start.
+    // Check now that unwrapping works. The node keeps the key in memory, and would otherwise notice
+    // only at its next start that the key is lost.
     if (plain.equals(await unwrap(wrapped))) return wrapped;
     throw new Error(
       `encryption.master-key-command: "${command[0]} … unwrap" does not return the key that ` +

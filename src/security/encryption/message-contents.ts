@@ -86,8 +86,8 @@ export function changeContents(
 }
 
 /**
- * Copies a short message into shared memory, since it is slow to create a view of an array that has
- * its own buffer.
+ * Returns the written message. A short message is copied into a pooled buffer, since it is slow to
+ * create a view of an array that has its own buffer.
  */
 function finish(): Uint8Array {
   if (writer.length > POOLED_BYTES_MAX) return writer.finish();

@@ -48,8 +48,8 @@ export function wrongAudienceError(
 }
 
 /**
- * Returns the claim that names the audience. If a token has `aud`, that claim counts, whichever
- * client requested the token.
+ * Returns the name of the claim that holds a token's audience: `aud` if the token has it, and
+ * otherwise the configured `audienceClaim`.
  */
 function audienceClaimOf(claims: Claims, { audienceClaim = "aud" }: AudienceSettings): string {
   return claims["aud"] === undefined ? audienceClaim : "aud";

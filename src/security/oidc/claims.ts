@@ -69,7 +69,8 @@ function memberOf(value: unknown, name: string): unknown {
 function textsOf(claim: unknown): readonly string[] {
   return [claim].flat().flatMap((value) => {
     if (typeof value === "string") return [value];
-    // An unsafe integer has lost digits, and may have turned into the id of another group.
+    // Accept only safe integers: a larger number has lost digits, and may have turned into the id
+    // of another user group.
     if (typeof value === "boolean" || Number.isSafeInteger(value)) return [String(value)];
     if (typeof value !== "object" || value === null || Array.isArray(value)) return [];
     const members = Object.entries(value);

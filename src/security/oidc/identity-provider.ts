@@ -209,8 +209,8 @@ export class IdentityProvider {
     const about = await this.#readText(`${issuer}/.well-known/openid-configuration`);
     const server = JSON.parse(about) as AuthorizationServer;
     if (withoutSlash(String(server.issuer)) !== issuer) {
-      // Entra ID returns such an issuer for `common` and `organizations`, at which every company
-      // signs in.
+      // Entra ID returns an issuer with this placeholder for its multi-tenant endpoints `common`
+      // and `organizations`, at which users of any company can sign in.
       const isShared = String(server.issuer).includes("{tenantid}");
       const advice = isShared ? "that, with the id of your tenant in it" : "that";
       throw new Error(`it calls itself ${server.issuer}: set issuer to ${advice}`);

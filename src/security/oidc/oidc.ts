@@ -20,7 +20,7 @@ export interface OidcOptions {
   readonly wayOut: OutboundRules;
   /** The cluster's metadata store (`Metadata` of `#cluster`). */
   readonly documents: DocumentStore;
-  /** Whether all nodes support roles with limits. */
+  /** Whether all nodes support roles that are restricted to some services, scopes or keys. */
   readonly allowsGrants: () => boolean;
   readonly clock: Clock;
   readonly logger: Logger;

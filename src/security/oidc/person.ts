@@ -19,8 +19,8 @@ const GRANTS_MAX = 100;
 /** The claims in which providers name the client that requested a token. */
 const CLIENT_CLAIMS = ["client_id", "azp", "appid", "cid"];
 /**
- * Zitadel's claim with the roles in the requesting client's project. That client may request any
- * audience.
+ * Zitadel's claim with the user's roles in the project of the client that requested the token. That
+ * client may request any audience, so the audience alone does not make these roles trustworthy.
  */
 const ZITADEL_ROLES = "urn:zitadel:iam:org:project:roles";
 
@@ -114,7 +114,8 @@ function findDoubt(claims: Claims, path: string, settings: PersonSettings): stri
 }
 
 /**
- * Whether the settings name the client that requested the token, or all of the token's audiences.
+ * Whether the settings trust the OAuth client that requested the token: they require a client
+ * claim, name that client, or name all of the token's audiences.
  */
 function isOfOwnClient(claims: Claims, settings: PersonSettings): boolean {
   if (CLIENT_CLAIMS.some((name) => settings.requiredClaims?.[name] !== undefined)) return true;

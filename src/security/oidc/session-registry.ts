@@ -23,7 +23,7 @@ export interface SessionRegistryOptions {
   readonly documents: DocumentStore;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Whether all nodes support roles with limits. */
+  /** Whether all nodes support roles that are restricted to some services, scopes or keys. */
   readonly allowsGrants: () => boolean;
   /**
    * The providers that this node has configured. It does not accept sessions of other providers.

@@ -1,4 +1,7 @@
-/** Derives roles from a person's groups. A grant is a role that applies only within limits. */
+/**
+ * Derives roles from a person's groups. A grant is a role that is restricted to some services,
+ * scopes or keys.
+ */
 
 import { fitsPattern } from "#base/fits-pattern";
 import type { Operation } from "#base/operation";
@@ -23,8 +26,8 @@ export type { AccessRights, RestrictedRole };
 const PART_LENGTH_MAX = 200;
 
 /**
- * Returns the rights that the rules give to these names. The pattern `*` matches even if there are
- * no names.
+ * Returns the roles and restricted roles that the rules give to these names, such as a user's
+ * groups. The pattern `*` matches even if there are no names.
  */
 export function matchRights(rules: RoleRules, names: readonly string[]): AccessRights {
   const roles = new Set<Role>();
@@ -60,8 +63,9 @@ function partsOf(pattern: string, name: string): readonly string[] {
 }
 
 /**
- * Fills the placeholders of a rule. Returns undefined if a part would widen a pattern, because it
- * contains `*` or is empty, as in `{1}*`.
+ * Builds a restricted role by filling a rule's placeholders, such as `{1}`, with the matched parts
+ * of a name. Returns undefined if a part would widen a pattern, because it contains `*` or is
+ * empty, as in `{1}*`.
  */
 function grantOf(
   { role, ...patterns }: RestrictedRoleRule,
@@ -90,7 +94,8 @@ export function rightsFor(
   const { roles, grants = [] } = rights;
   if (mayUse(roles, operation)) return { roles, limits: undefined };
   const allowing = grants.filter(({ role }) => mayUse([role], operation));
-  // One role applies within all these limits, so choose the role that sees least.
+  // The restrictions of these grants are merged under a single role, so choose the role that may
+  // see the least.
   const [least] = allowing.map(({ role }) => role).sort((a, b) => rankOf(a) - rankOf(b));
   if (least === undefined) return { roles: allRoles(rights), limits: undefined };
   return { roles: [least], limits: uniteRestrictions(allowing.map(({ limits }) => limits)) };

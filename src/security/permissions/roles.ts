@@ -8,7 +8,7 @@ interface RoleDefinition {
   /** Whether the role sees payloads: the inputs, state and results of handlers. */
   readonly seesPayloads: boolean;
   readonly changes: readonly OperationSubject[] | "everything";
-  /** The only subjects that the role may read. If omitted, it is not restricted by subject. */
+  /** The only areas of the API that the role may read. If omitted, it is not restricted by area. */
   readonly reads?: readonly OperationSubject[];
   /** The only port on which the role is valid. If omitted, it is valid on all ports. */
   readonly port?: OperationPort;
@@ -56,9 +56,10 @@ export function mayUse(roles: readonly Role[], operation: Operation): boolean {
     // read the change feed.
     if (subject === "changes" && definition.port !== undefined) return false;
     if (access === "read" || withholdsPayloads === true) return true;
-    // A role that may change a subject may also see all of it.
+    // A role that may change an area of the API may also read all of it, including payloads.
     if (changes.includes(subject)) return true;
-    // The subject `everything` includes secrets.
+    // Permission to see payloads is not enough for operations with the subject `everything`, which
+    // includes secrets.
     return access === "read-payloads" && definition.seesPayloads && subject !== "everything";
   });
 }

@@ -1,8 +1,8 @@
 /**
- * Decides which flow control rules and counters a token with limits may see.
+ * Decides which flow-control rules and usage counters a restricted token may see.
  *
- * The first component of a rule or level names either a scope, or a limit that the calls of all
- * tenants share. If a name is both, the token for that scope must see neither.
+ * The first component of a rule's or limit's path names either a scope, or a limit that the calls
+ * of all tenants share. If a name is both, the token for that scope must see neither.
  */
 import type { AccessPatterns } from "#core/model/security/role-names";
 import {
@@ -12,7 +12,10 @@ import {
   type TokenRestrictions,
 } from "./token-restrictions.ts";
 
-/** Whether calls from outside a scope may count against a limit with its name. */
+/**
+ * Whether this name is a limit shared by all tenants, so that calls from outside the scope of the
+ * same name may count against it.
+ */
 export type IsSharedLimit = (name: string) => boolean;
 
 /**
@@ -31,8 +34,8 @@ export function seesLimit(
 }
 
 /**
- * Whether a token may see a rule. The later components of a pattern may name users, so a token that
- * is limited to some keys or services sees only rules in which these are `*`.
+ * Whether a token may see a flow-control rule. The path components after the first may name users,
+ * so a token that is restricted to some keys or services sees only rules in which they are `*`.
  */
 export function seesRule(
   limits: TokenRestrictions | undefined,

@@ -2,8 +2,8 @@ import { STREAMS_SERVICE, type StreamAddress } from "#core/model/index";
 import { isWithinRestrictions, type TokenRestrictions } from "./token-restrictions.ts";
 
 /**
- * Whether a token's limits allow a stream. The stream counts as an object of `stet.streams`, with
- * its name as the key.
+ * Whether a token's restrictions allow a stream. The stream counts as an object of the service
+ * `stet.streams`, with the stream's name as the key.
  */
 export function seesStream(
   limits: TokenRestrictions | undefined,

@@ -27,7 +27,7 @@ export function isWithinRestrictions(
   return anyOf === undefined || anyOf.some((each) => isWithinRestrictions(each, target));
 }
 
-/** Whether all keys that begin with `key` are within the limits. */
+/** Whether a token's restrictions allow all keys that begin with `target.key`. */
 export function isPrefixWithin(limits: TokenRestrictions, target: RestrictedTarget): boolean {
   const { anyOf, keys, ...others } = limits;
   // A pattern that ends in `*` and matches the prefix also matches every longer key.
@@ -37,8 +37,9 @@ export function isPrefixWithin(limits: TokenRestrictions, target: RestrictedTarg
 }
 
 /**
- * Whether a client may list objects, which requires that it may see the whole range. Filtering a
- * page would not hide other objects, since a cursor names an object and its value.
+ * Whether a client may list a service's objects, which requires that it may see every object in the
+ * range. Filtering each page would not hide the other objects, since the paging cursor reveals an
+ * object's key and value.
  */
 export function mayList(
   limits: TokenRestrictions,
@@ -56,25 +57,26 @@ export function describeListRefusal(limits: TokenRestrictions): string {
   return `${describeRefusal(limits)}. To list objects, name a scope whose keys it may all use`;
 }
 
-/** Returns limits that allow exactly what at least one of the given limits allows. */
+/** Returns restrictions that allow exactly what at least one of the given restrictions allows. */
 export function uniteRestrictions(all: readonly AccessPatterns[]): TokenRestrictions {
   const unite = (kind: keyof AccessPatterns) =>
     all.some((each) => each[kind] === undefined)
       ? undefined
       : [...new Set(all.flatMap((each) => each[kind] ?? []))];
   const united = { services: unite("services"), scopes: unite("scopes"), keys: unite("keys") };
-  // The merged lists alone would allow the services of one alternative in the scopes of another.
+  // Keep the separate restrictions in `anyOf`: the merged lists alone would allow the services of
+  // one restriction in the scopes of another.
   return all.length === 1 ? united : { ...united, anyOf: all };
 }
 
-/** Whether the limits can allow anything in a service. */
+/** Whether a token's restrictions can allow anything in a service. */
 export function mayAllowService(limits: TokenRestrictions | undefined, service: string): boolean {
   return fits(limits?.services, service);
 }
 
 /**
- * Returns the only scopes that the limits can allow, or undefined unless the limits list their
- * scopes literally.
+ * Returns the only scopes that a token's restrictions can allow, or undefined unless they list
+ * their scopes without wildcards.
  */
 export function scopesWithin(limits: TokenRestrictions | undefined): readonly string[] | undefined {
   const scopes = limits?.scopes;
@@ -97,8 +99,8 @@ export function keysWithin(
 }
 
 /**
- * Returns the alternatives of the limits. A target is within the limits if it matches any
- * alternative.
+ * Splits a token's restrictions into alternative sets of patterns. A target is allowed if it
+ * matches any set.
  */
 export function alternativesOf(limits: TokenRestrictions | undefined): readonly AccessPatterns[] {
   return limits?.anyOf ?? [limits ?? {}];
@@ -108,12 +110,12 @@ export function fitsAll(patterns: readonly string[] | undefined): boolean {
   return patterns?.includes("*") ?? true;
 }
 
-/** Returns the message for a request outside the limits. */
+/** Returns the error message for a request that a token's restrictions do not allow. */
 export function describeRefusal(limits: TokenRestrictions): string {
   return `This is outside the limits of the token: ${describeRestrictions(limits)}`;
 }
 
-/** Formats limits as users write them, such as `service Shop*, scope eu`. */
+/** Formats a token's restrictions as users write them, such as `service Shop*, scope eu`. */
 export function describeRestrictions(limits: TokenRestrictions | undefined): string {
   if (limits?.anyOf !== undefined) return limits.anyOf.map(describeRestrictions).join("; or ");
   const kinds = Object.entries(RESTRICTION_KINDS);

@@ -8,7 +8,7 @@ export interface ClientView {
   readonly seesPayloads: boolean;
   /** Whether the client sees the audit log. */
   readonly seesAudit: boolean;
-  /** The client sees nothing outside these limits. Undefined means unrestricted. */
+  /** The services, scopes and keys that the client may see. Undefined means unrestricted. */
   readonly limits: TokenRestrictions | undefined;
 }
 

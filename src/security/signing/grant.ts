@@ -19,18 +19,22 @@ export type SignedGrant =
       readonly expiresAtMs: number;
     })
   /**
-   * Lets a step begin drafts. The token is stored in a journal, so it lasts until the writer ends.
+   * Lets a handler's step begin drafts (uncommitted appends) on a stream. The token is stored in a
+   * journal, so it lasts until the stream writer ends.
    */
   | (StreamAddress & { readonly kind: "writer"; readonly writer: string })
-  /** Lets one run of a step append, until its draft ends. */
+  /**
+   * Lets one run of a handler's step append to a stream, until its draft (its uncommitted appends)
+   * ends.
+   */
   | (StreamAddress & { readonly kind: "draft"; readonly draft: string })
   | LinkGrant;
 
 export type LinkAction = "resolve" | "reject" | "result";
 
 /**
- * The default value for a link that resolves, and the default message for a link that rejects.
- * Short links omit them.
+ * The default value for a signed link that resolves a promise or awakeable, and the default message
+ * for a link that rejects it. Short links omit these defaults.
  */
 export const DEFAULT_FIXED = {
   resolve: "null",
@@ -64,8 +68,8 @@ export type LinkTarget =
     };
 
 /**
- * The grant of a signed link. A link that resolves or rejects has either `fixed`, or `body` and
- * `bytesMax`.
+ * The permission that a signed link carries. A link that resolves or rejects either has a `fixed`
+ * value, or takes the value from the POST body, as `body` and `bytesMax` specify.
  */
 export interface LinkGrant {
   readonly kind: "link";

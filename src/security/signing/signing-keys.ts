@@ -15,7 +15,10 @@ const KEY_BYTES = 32;
 const SIGNATURE_BYTES = 18;
 /** Captures a token's key generation, grant and signature. */
 const TOKEN = /^stet_signed\.(\d{1,9})\.([\w-]{1,4000})\.([\w-]{24})$/;
-/** The most verified tokens to cache. A step sends the same token with each append. */
+/**
+ * The most verified tokens to cache. A handler's step sends the same token with each append to a
+ * stream.
+ */
 const CHECKED_MAX = 10_000;
 
 interface Keys {
@@ -25,8 +28,8 @@ interface Keys {
   /** Signs the tokens that expire. */
   readonly shared: Secret;
   /**
-   * Signs the paths of writers and drafts. It is never rotated, since running steps could then
-   * never finish.
+   * The key that signs the URL paths through which handlers' steps write to streams. It is never
+   * rotated, since running steps could then never finish.
    */
   readonly steps: Secret;
 }

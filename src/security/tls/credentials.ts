@@ -20,8 +20,8 @@ export interface TlsCredentials {
   /** The trusted authorities, or undefined to use the system's. */
   readonly ca: readonly string[] | undefined;
   /**
-   * The authorities of `ca`, marked as trust anchors for OpenSSL. They change when an issuing
-   * authority expires.
+   * The certificate authorities of `ca`, marked as trust anchors for OpenSSL. They are recomputed
+   * when an intermediate authority expires.
    */
   readonly anchors?: readonly string[];
 }
@@ -96,7 +96,8 @@ function anchorsOf(authorities: readonly X509Certificate[], now: Date): readonly
   return authorities.map((each) => {
     const isTop =
       each.ca && !each.checkIssued(each) && !authorities.some((issuer) => hasIssued(issuer, each));
-    // OpenSSL does not check the dates of a marked authority.
+    // Check the validity period here, since OpenSSL skips that check for an authority that is
+    // marked as trusted.
     const isValid = each.validFromDate <= now && now < each.validToDate;
     return isTop && isValid ? markTrusted(each) : each.toString();
   });

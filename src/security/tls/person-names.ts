@@ -6,10 +6,10 @@ import { matchRights } from "#security/permissions/grants";
 import { namesOf, SERVER_PURPOSE } from "./trust.ts";
 
 /**
- * Returns a function that reads the names in the certificate of a user or program. That function
- * returns undefined unless an authority of the cluster issued the certificate. It also ignores
- * certificates of nodes and other servers, and a certificate that carries roles if its names would
- * give it a further role.
+ * Returns a function that reads the names in the client certificate of a user or program. That
+ * function returns undefined unless a CA of the cluster issued the certificate. It also ignores
+ * certificates of nodes and other servers, and a certificate with embedded roles whose names would
+ * map to an additional role.
  */
 export function createPersonNames(
   trustIn: (certificate: PeerCertificate) => ConnectionTrust,

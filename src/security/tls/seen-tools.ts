@@ -20,7 +20,7 @@ const NAMED_MAX = 20;
 export class SeenTools {
   readonly #revocations: Pick<Revocations, "isRevoked">;
   readonly #conditions: Conditions;
-  /** By fingerprint, oldest first. */
+  /** The client certificates seen so far, by fingerprint, oldest first. */
   readonly #seen = new Map<string, Seen>();
 
   constructor(revocations: Pick<Revocations, "isRevoked">, conditions: Conditions) {

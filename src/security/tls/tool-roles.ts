@@ -1,4 +1,7 @@
-/** Determines the roles that a tool's certificate has on the node port. */
+/**
+ * Determines the roles that the client certificate of a tool, such as the `stet` command, has on
+ * the node port.
+ */
 import type { Duplex } from "node:stream";
 import { type PeerCertificate, TLSSocket } from "node:tls";
 import { fitsPattern } from "#base/fits-pattern";
@@ -14,8 +17,8 @@ export interface CertificateHolder {
   readonly name: string;
   readonly roles: readonly Role[];
   /**
-   * Whether this is a tool that is an admin only because it has no role, or because it passes for a
-   * node.
+   * Whether this is a tool's certificate that is treated as an admin only because it has no role,
+   * or because its name also matches the names allowed for nodes.
    */
   readonly lacksRole: boolean;
 }
@@ -39,8 +42,8 @@ export function createFindHolder({
   toolRoles = {},
 }: ToolRolesOptions): FindCertificateHolder {
   const trustIn = createTrust(allowedNames);
-  // Leave out tool patterns that also match node names: a pattern such as `*` is meant only for
-  // non-nodes.
+  // Collect the name patterns that identify tools. Skip patterns that also match node names, such
+  // as `*`, since they must not make a node count as a tool.
   const ofTools = [...Object.keys(toolRoles), ...allowedNames.tools].filter(
     (pattern) => !allowedNames.nodes.some((ofNodes) => fitsPattern(pattern, ofNodes)),
   );
@@ -50,7 +53,8 @@ export function createFindHolder({
     const trust = trustIn(certificate);
     if (trust === "node") {
       const lacksRole = ofTools.some((pattern) => names.some((each) => fitsPattern(pattern, each)));
-      // A node can write every document, so no role could restrict it.
+      // A node counts as an admin: it can write every metadata document, so no role could restrict
+      // it.
       return { name, roles: ["admin"], lacksRole };
     }
     const matched = matchRights(toolRoles, names).roles;

@@ -24,6 +24,8 @@ export class OperatorBoard {
   }
 
   /**
+   * Creates or replaces a saved console view.
+   *
    * @throws ServerError `VIEW_EXISTS` if a view of this name has a different link, and `replaces`
    *   is false
    */
@@ -48,13 +50,16 @@ export class OperatorBoard {
     });
   }
 
-  /** Returns the known causes whose mark has not expired. */
+  /**
+   * Returns the failure causes that operators have marked as known, unless the mark has expired.
+   */
   async knownCauses(): Promise<readonly KnownCause[]> {
     return this.#unexpired(await this.#known.read());
   }
 
   /**
-   * Marks a cause as known, replacing any earlier mark. It also drops the marks that have expired.
+   * Marks a failure cause as known to operators, replacing any earlier mark. Also drops all expired
+   * marks.
    */
   markKnown(cause: KnownCause): Promise<void> {
     return this.#known.change((causes) => {
@@ -64,7 +69,10 @@ export class OperatorBoard {
     });
   }
 
-  /** Removes a cause's mark. A missing mark is not an error, because it may just have expired. */
+  /**
+   * Removes the "known" mark from a failure cause. A missing mark is not an error, because it may
+   * just have expired.
+   */
   unmarkKnown(fingerprint: string): Promise<void> {
     return this.#known.change((causes) => {
       const others = causes.filter((each) => each.fingerprint !== fingerprint);

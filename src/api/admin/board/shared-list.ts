@@ -83,7 +83,7 @@ export class SharedList<Entry> {
   }
 
   close(): void {
-    // Close only after opening has finished, because the watch starts only then.
+    // Close the document only after it has opened, because its watch starts only then.
     const close = () => this.#document.close();
     this.#opening?.then(close, close);
   }

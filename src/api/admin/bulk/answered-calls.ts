@@ -1,6 +1,7 @@
 /**
- * Keeps a bulk restart from restarting both a group's run and the calls that it answered, since
- * restarting the run already repeats their work.
+ * In a call group (debounce, batch, singleton), one invocation, the run, answers several calls. If
+ * a bulk restart selects both the run and those calls, it skips the calls, since restarting the run
+ * already repeats their work.
  */
 import { forEachLimited } from "#async/for-each-limited";
 import { decodeJson } from "#base/json-bytes";
@@ -11,7 +12,10 @@ import { queryPartition } from "../views/inspectors.ts";
 
 const CONCURRENCY_MAX = 32;
 
-/** Returns the id of the group run that answered a call, if that run is among `ids`. */
+/**
+ * Returns the id of the invocation that ran on behalf of a debounced, batched or singleton call, if
+ * that id is among `ids`.
+ */
 export async function findRunAmong(
   inspection: PartitionInspection,
   id: InvocationId,

@@ -80,7 +80,7 @@ export interface PageRequest {
 }
 
 /**
- * Throws while the index is being built, because a partial result would be mistaken for all
+ * Throws while the SQL index is being built, because a partial result would be mistaken for all
  * matches.
  */
 function requireWhole(indexing: IndexProgress | null): void {

@@ -14,7 +14,7 @@ const PAGE = 10_000;
 const CONCURRENCY_MAX = 64;
 /** The rate limiter makes up for at most this much lost time, which bounds bursts. */
 const BEHIND_MS_MAX = 100;
-/** Shorter waits are skipped, and add to the next wait. */
+/** The rate limiter skips waits shorter than this, and adds them to its next wait. */
 const WAIT_MS_MIN = 5;
 /** The maximum number of failed invocation ids that an operation keeps. */
 export const FAILED_MAX = 10_000;
@@ -43,8 +43,8 @@ export interface OperationPlan {
 }
 
 /**
- * One bulk operation, which applies a verb to the selected invocations at a limited rate. It keeps
- * its counts and failures after it has ended.
+ * One bulk operation, which applies an action such as cancel or kill to the selected invocations at
+ * a limited rate. It keeps its counts and failures after it has ended.
  */
 export class OperationRun {
   readonly #plan: OperationPlan;
@@ -195,8 +195,8 @@ export class OperationRun {
 }
 
 /**
- * Converts a relative time in a term to an absolute time, so that "the last hour" does not move
- * while the operation runs.
+ * Converts a relative time in a filter term to an absolute time, so that "the last hour" does not
+ * move while the operation runs.
  */
 function fixMoment(term: FilterTerm, nowMs: number): FilterTerm {
   if (term.field !== "since" && term.field !== "until") return term;

@@ -41,11 +41,11 @@ export const VERBS = {
 } as const satisfies Readonly<Record<string, MakeOperationRequest>>;
 
 /**
- * Runs an operation on one invocation. It never throws, so that one failure does not hide the
- * outcomes of the rest of a batch.
+ * Runs an operation, such as cancel or restart, on one invocation. It never throws, so that one
+ * failure does not hide the outcomes of the rest of a batch.
  *
- * @param batch the ids of all requests, if they may include both a group's run and the calls that
- *   it answered
+ * @param batch all invocation ids of the batch. A restart is refused for a debounced, batched or
+ *   singleton call if the invocation that ran on its behalf is in the batch too.
  */
 export async function runInvocationOperation(
   request: OperationRequest,

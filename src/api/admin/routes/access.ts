@@ -74,8 +74,8 @@ const createToken = route({
       .regex(NAME, "has 1 to 100 letters, digits, or . _ @ + -")
       .refine(isSegment, "no URL could name it to revoke it"),
     roles: z.array(z.enum(ROLE_NAMES)).min(1).max(ROLE_NAMES.length),
-    // The rate goes inside `limits` because nodes of earlier versions refuse an unknown limit, but
-    // would ignore an unknown field elsewhere.
+    // The token's rate limit goes inside `limits`, because nodes of earlier versions refuse an
+    // unknown field there, but would silently ignore it elsewhere.
     limits: z
       .strictObject({ services: patterns, scopes: patterns, keys: patterns, rate: rateText })
       .optional(),
@@ -144,8 +144,8 @@ const revokeToken = route({
       requireCopiesCurrent(await copies.follow("access/tokens"), done);
     };
     await tokens.remove(name, query.open).catch(async (error: unknown) => {
-      // An operator who repeats the request wants to know whether the backups contain the
-      // revocation.
+      // The token may be missing because this request is a retry. Still report an error if the
+      // backups do not contain the revocation yet.
       if (hasCode(error, "NOT_FOUND")) await whenFollowed(`"${name}" is revoked or unknown`);
       throw error;
     });
@@ -202,8 +202,8 @@ function printTime(atMs: number | undefined): string | undefined {
 }
 
 /**
- * While the cluster has no tokens or other authentication, allows only requests from this machine
- * to grant access to it.
+ * Guards routes that grant access to the cluster. While the cluster has no tokens or other
+ * authentication, it refuses requests from other machines.
  *
  * @throws AdminError `ROLE_INSUFFICIENT`
  */

@@ -1,4 +1,4 @@
-/** Renews the authority of a running cluster, step by step. */
+/** Routes that renew the certificate authority of a running cluster, step by step. */
 
 import { z } from "zod";
 import { listPending, type RenewalStatus } from "#security/ca/renewal-status";

@@ -27,7 +27,7 @@ const reading = { ...about, method: "GET", access: "read-payloads", keepsLimits:
 const SERVICES_MAX = 200;
 const RETENTION_MS_MIN = 1_000;
 const BYTES_MIN = 1024 * 1024;
-/** A quiet stream sends its cursor this often. */
+/** A change feed stream without new changes sends its cursor at this interval. */
 const QUIET_MS = 10_000;
 const WAIT_MS_MAX = 60_000;
 /** A page ends once its changes reach this many characters. */

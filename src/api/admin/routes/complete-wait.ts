@@ -131,15 +131,17 @@ async function completeAwakeable(
   if (!parsed.ok) throw invalidField("awakeable", parsed.error);
   const { invocationId, index: signal } = parsed.value;
   if (invocationId !== id) throw invalidField("awakeable", "it belongs to another invocation");
-  // During an upgrade, a leader that runs the previous version cannot answer queries for steps.
+  // During an upgrade, skip the check for an existing result: a leader that runs the previous
+  // version cannot answer queries for journal steps.
   const mayAsk = allows(services.format(), "given-results");
   const steps = mayAsk ? await findSteps(services, { id, step: awakeable }) : [];
   const first = steps.find(({ kind }) => kind === "signal");
   if (first !== undefined) {
-    // A client that missed the response retries with the same result, which succeeds.
+    // Succeed if the awakeable already has the same result, since a client that missed the response
+    // may be retrying.
     const given = result.kind === "success" ? { result: result.value } : result;
     if (first.digest === digestOf(given)) return;
-    // A different result would be recorded, but would never reach the handler.
+    // Refuse a second, different result: it would be recorded, but would never reach the handler.
     const message = `The awakeable '${awakeable}' has a result, which stays`;
     throw new AdminError("INVOCATION_CONFLICT", message);
   }

@@ -13,7 +13,10 @@ const route = routeWith<ContractServices>();
 const PATH = "/stet/contracts/{service}";
 const about = { subject: "services", tag: "contract" } as const;
 
-/** Parses a comma-separated list of the request fields that hold the key. */
+/**
+ * Parses a comma-separated list of the protobuf request fields that hold the key of the called
+ * object or workflow.
+ */
 const keysSchema = z
   .string()
   .optional()

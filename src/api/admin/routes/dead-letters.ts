@@ -59,8 +59,8 @@ interface Selection {
 }
 
 /**
- * Returns a destination's dead letters, oldest first. For each key, that is the order in which they
- * were sent.
+ * Returns an event destination's dead letters (undeliverable events), oldest first. Events with the
+ * same key are thus in the order in which they were sent.
  */
 async function findDeadLetters(
   { name = "", limit, ids, before }: Selection,
@@ -156,7 +156,8 @@ const resendDeadLetters = route({
   records: ({ body }) => ({ target: [body.ids] }),
 
   async handle({ params, body, signal }, services) {
-    // The cutoff time prevents a second resend of events that fail again in the meantime.
+    // Resend only dead letters from before a cutoff time, so that events that fail again in the
+    // meantime are not resent twice.
     const { ids, before = new Date(services.clock.nowMs()).toISOString() } = body;
     const selection = { name: params["name"], limit: PAGE_MAX, ids, before };
     const found = await findDeadLetters(selection, services, signal);
@@ -170,7 +171,8 @@ const resendDeadLetters = route({
         );
         const isLost = outcome.kind === "failed" && outcome.code === "KEY_DESTROYED";
         if (outcome.kind === "failed" && !isLost) {
-          // Stop here, so that later events of the key do not overtake this event.
+          // Stop resending this key's events, so that its later events do not overtake the one that
+          // failed.
           result.refused.push({ id, message: outcome.reason.single });
           break;
         }

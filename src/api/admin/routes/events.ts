@@ -237,8 +237,8 @@ const rotateSecret = route({
     const { events, clock, copies } = services;
     const eventService = await events();
     const changed = await eventService.rotateSecret(params["name"] ?? "", { secret, overlapMs });
-    // Unlike a revocation, a rotation must not fail with `BACKUP_PENDING`, because only this
-    // response shows the new secret.
+    // Unlike a revocation, a secret rotation must not fail with `BACKUP_PENDING` while backups lag,
+    // because only this response shows the new secret.
     const { pending } = await copies.follow("schema/events");
     const behind = pending.length > 0 && { backups_pending: pending };
     return {

@@ -6,7 +6,10 @@ import { forecastExpiry } from "../expiry-forecast.ts";
 import { findService } from "../find-service.ts";
 import { route } from "../route.ts";
 
-/** Not available to tokens with limits, because it counts the objects of all scopes. */
+/**
+ * Route that counts a service's objects by when they expire. Not available to tokens with access
+ * restrictions, because it counts the objects of all scopes.
+ */
 export const viewExpiry = route({
   method: "GET",
   path: "/stet/services/{service}/expiry",

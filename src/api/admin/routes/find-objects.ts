@@ -1,4 +1,7 @@
-/** Lists objects by the values of their index. `view-objects.ts` lists keys without values. */
+/**
+ * Lists virtual objects, filtered and sorted by their indexed fields. `view-objects.ts` lists keys
+ * without values.
+ */
 import { z } from "zod";
 import type { ObjectListWithFields } from "#core/api-types/object-lists";
 import type { ListRange, ObjectLists } from "#runtime/objects/object-lists";

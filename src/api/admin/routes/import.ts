@@ -1,4 +1,4 @@
-/** The routes that `stet import` uses. Each can be repeated. */
+/** The routes that `stet import` uses. Each is safe to retry. */
 import { z } from "zod";
 import { isInstance } from "#backup/import/check-rows";
 import type { ImportService } from "#backup/import/import-service";
@@ -60,7 +60,8 @@ const advance = route({
   records: ({ body }) => ({ stage: body.stage }),
   async handle({ params, body }, { imports, awaitLimits }) {
     await imports.advance({ id: importIdOf(params), ...body });
-    // Queued calls are imported next, so the limits and pauses imported so far must be in force.
+    // Queued calls are imported next, so wait until the flow-control rules and pauses imported so
+    // far are in force.
     if (body.stage === "copying") await requireRulesApplied(awaitLimits);
     return { status: 204 };
   },

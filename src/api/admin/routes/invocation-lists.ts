@@ -167,8 +167,8 @@ const listInvocations = route({
 });
 
 /**
- * Adds operators' notes to the causes that are marked as known. Notes apply to the whole cluster,
- * so clients with limits do not get them.
+ * Adds operators' notes to the failure causes that are marked as known. Notes apply to the whole
+ * cluster, so clients with access restrictions do not get them.
  */
 async function withNotes<T extends { readonly fingerprint: string }>(
   causes: readonly T[],
@@ -182,8 +182,9 @@ async function withNotes<T extends { readonly fingerprint: string }>(
 }
 
 /**
- * Returns the freshness options of an index query. A client that sets `waitParameterSchema` is
- * polling. A refresh does not wait for the index, since the client already has a response.
+ * Returns the options that say how fresh the result of an SQL index query must be. A client that
+ * sets the `wait` parameter is long polling. A background refresh does not wait for the index,
+ * since the client already has a response.
  */
 function freshnessOptions(waitMs: number | undefined, isRenewal: boolean) {
   return { isRenewal: waitMs !== undefined, patienceMs: isRenewal ? 0 : waitMs };

@@ -23,8 +23,8 @@ export interface LimitUsageServices {
     history(): Promise<readonly RuleHistory[]>;
     stalls(): Promise<readonly Stall[]>;
     /**
-     * Queries the coordinator partitions of limits. The results are not filtered by what the client
-     * may see.
+     * Queries the partitions that coordinate flow-control limits. The results are not filtered by
+     * what the client may see.
      */
     readonly coordinators: PartitionInspection;
   };
@@ -32,7 +32,7 @@ export interface LimitUsageServices {
 
 const LEVELS_MAX = 1_000;
 const HOLDERS_MAX = 20;
-/** A response lists the slot holders of at most this many levels. */
+/** A response lists the calls that hold concurrency slots for at most this many limit paths. */
 const HELD_LEVELS_MAX = 20;
 
 export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
@@ -88,7 +88,8 @@ export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
           )
         : undefined;
     const history = await limitUsage.history();
-    // A pattern as written may name users of another tenant, so tokens with limits do not get it.
+    // A rule's original, unhashed pattern may name users of another tenant, so tokens with access
+    // restrictions do not get it.
     const named = limits === undefined ? rules.view().rules : [];
     const texts = new Map(named.map(({ pattern, written }) => [pattern, written]));
     const usage: LimitUsage = {

@@ -116,7 +116,8 @@ export const modifyState = route({
     }
     const key = body.object_key;
     const scope = scopeOf(body.scope ?? undefined);
-    // An object from before the service required a scope can still be cleared.
+    // Only writes need the scope, so that an object created before the service required a scope can
+    // still be cleared.
     if (state.length > 0 && lacksScope(registry.view(), { service, scope })) {
       const text = `Nothing was written: ${describeMissingScope(service)}, so name one`;
       throw new AdminError("SCOPE_REQUIRED", text);

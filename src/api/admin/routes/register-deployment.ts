@@ -103,8 +103,8 @@ export const registerDeployment = route({
     const plan = { isDryRun: body.dry_run, names: discovered.services.map(({ name }) => name) };
     const { stored, ...outcome } = await changeWithForecast(services, plan, async (isDryRun) => {
       const done = await registry.registerDeployment(registration, isDryRun);
-      // Stet may promote a held deployment without confirmation, so forecast the state after
-      // promotion.
+      // Stet may promote a deployment that is held for a gradual release without confirmation, so
+      // forecast object expiry as if it were promoted.
       const { id, isHeld } = done.deployment;
       const snapshot = isHeld ? registry.ifPromoted(done.snapshot, id) : done.snapshot;
       return { ...done, snapshot, stored: done.snapshot };

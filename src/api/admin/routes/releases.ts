@@ -30,8 +30,8 @@ export const RELEASES_PATH = "/stet/releases";
 const about = { subject: "deployments", tag: "deployment", refusesBodyIn: "json" } as const;
 
 /**
- * Describes a release with its current figures. This queries all nodes, so every node that is not
- * listed in `silent_nodes` has applied the release as shown.
+ * Describes a gradual release with its current statistics. This queries all nodes, so every node
+ * that is not listed in `silent_nodes` has applied the release as shown.
  */
 async function inspected({ releases }: ReleaseServices, release: Release): Promise<ReleaseReply> {
   const { figures, decision, waitsFor, silentNodes } = await releases.inspect(release);

@@ -31,7 +31,8 @@ export const replay = route({
   method: "POST",
   path: "/stet/replay",
   operationId: "replay_calls",
-  // It changes nothing, but makes the node send journals to an address of the client's choice.
+  // A replay check changes nothing, but needs write access because it makes the node send journals
+  // to an address of the client's choice.
   access: "change",
   subject: "deployments",
   summary: "Check whether new code understands recorded calls",

@@ -9,7 +9,10 @@ import { type LiveQuery, matchesIfNoneMatch } from "../views/live-responses.ts";
 
 const WAIT_MS_MAX = 60_000;
 
-/** Schema of the query parameter `waitParameterSchema` of a long-polling route. */
+/**
+ * Schema of a long-polling route's query parameter "wait", the maximum time to wait for a new
+ * response.
+ */
 export const waitParameterSchema = durationSchema().describe(
   "With if-none-match: how long to wait for another answer, such as 30s; a minute at most. " +
     "Without: how long to wait for the index, a second at most",
@@ -20,8 +23,8 @@ export const NOT_MODIFIED = "The client has this answer: it has sent its etag as
 type LiveRequest = RouteRequest<{ readonly wait?: number | undefined }, unknown>;
 
 /**
- * Responds immediately or, if the client sent an ETag and `waitParameterSchema`, as soon as the
- * response differs from the client's. Responds with 304 if it does not change in time.
+ * Responds immediately or, if the client sent an ETag and the query parameter "wait", as soon as
+ * the response differs from the client's. Responds with 304 if it does not change in time.
  */
 export async function replyWithLongPoll(
   liveQuery: LiveQuery,

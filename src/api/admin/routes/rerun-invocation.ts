@@ -97,9 +97,10 @@ export const rerunInvocation = route({
 });
 
 /**
- * Checks that the object's state is still the state that the kept steps used.
+ * Checks that the object's state still matches what the journal steps that a rerun keeps have read
+ * or written.
  *
- * @param checksAtStart whether the leader compares again when the rerun acquires the key
+ * @param checksAtStart whether the leader compares again when the rerun acquires the object's lock
  * @throws AdminError if the state has changed, or a change cannot be ruled out
  */
 async function requireSameState(

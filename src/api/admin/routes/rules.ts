@@ -50,8 +50,8 @@ const checkedBy = (findProblem: (pattern: string) => string | undefined) =>
   });
 
 /**
- * Restate's routes refuse a pattern part that is not a valid scope or limit key. Stet's routes
- * accept such a part, and store its hash.
+ * Schema of a flow-control rule's pattern on Restate's routes, which refuse a segment that is not a
+ * valid scope or limit key. Stet's own routes accept such a segment, and store its hash.
  */
 const patternSchema = checkedBy(findPatternProblem);
 const writtenPatternSchema = checkedBy(findWrittenPatternProblem);
@@ -76,8 +76,8 @@ const preconditionSchema = z
 const texts = (meaning: string) => z.array(z.string()).nullish().describe(meaning);
 
 /**
- * The rule registry validates the values, since it also has the stored fields that a request leaves
- * out.
+ * Schema of a flow-control rule's limits. The rule registry validates the values, since it also has
+ * the stored fields that a request leaves out.
  */
 const limitsSchema = z
   .object({

@@ -14,7 +14,8 @@ import { type Route, route } from "../route.ts";
 const PROTOCOL = ["x-restate-serdes-protocol", "v1"] as const;
 
 /**
- * Summary and request headers of each direction. Decoding produces JSON, and encoding takes JSON.
+ * The OpenAPI summary and the request headers for decoding a stored value to JSON, and for encoding
+ * JSON to a stored value.
  */
 const DIRECTIONS = {
   decode: {
@@ -50,7 +51,7 @@ export const serdes: readonly Route[] = Object.entries(DIRECTIONS).map(
     route({
       method: "POST",
       path: `/internal/services/{service}/serdes/${direction}/{serde}`,
-      // Names have slashes, such as greet/input.
+      // Serde names contain slashes, such as greet/input.
       takesRest: true,
       operationId: `${direction}_with_serde`,
       access: "read",

@@ -33,7 +33,10 @@ const about = {
   errors: [404],
 } as const;
 
-/** A client with limits sees only some rules and services, so its reports say nothing of rules. */
+/**
+ * Returns the reports that are shown with each service. They leave out flow-control rules for a
+ * client with access restrictions, which sees only some rules and services.
+ */
 function reportsFor(identity: Identity, { rules }: AdminServices, snapshot: SchemaSnapshot) {
   const seesAll = viewOf(identity).limits === undefined;
   return seesAll ? currentReports(snapshot, rules.view()) : new ServiceReports(snapshot, undefined);
@@ -144,7 +147,8 @@ export const modifyService = route({
     }
     const snapshot = registry.view();
     const latest = findService(snapshot, name);
-    // Setting or withdrawing an expiry must be in force on all partitions before the response.
+    // If the request sets or removes an object expiry, wait until all partitions have applied that
+    // before responding.
     const namesExpiry =
       withdrawn.length > 0 || PERSISTENT_SETTINGS.some((each) => body[each] !== undefined);
     if (namesExpiry) await requireRulesApplied(services.awaitLimits);

@@ -46,8 +46,8 @@ const route = routeWith<Services>();
 const text = z.string().optional();
 const expiresIn = text.describe("Such as 90m or 7d; an hour if left out, and at most 366 days");
 /**
- * Signing needs the operator's permission, since operators can already read all payloads and
- * complete awakeables and promises.
+ * The permission needed to sign tokens and links. Operators have it, since they can already read
+ * all payloads and complete awakeables and promises.
  */
 const minting = { access: "change", subject: "invocations", keepsLimits: true } as const;
 
@@ -101,7 +101,8 @@ function addressOf(body: Partial<Record<"name" | "prefix" | "scope", string | un
   if ((name === undefined) === (prefix === undefined)) {
     throw new AdminError("INVALID_ARGUMENT", "Give either a 'name' or a 'prefix'");
   }
-  // A prefix is valid if some valid name begins with it.
+  // A prefix is valid if some valid stream name begins with it, so validate it with one character
+  // appended.
   const problem = findAddressProblem({ scope, name: name ?? `${prefix}x` });
   if (problem !== undefined) throw invalidField(name === undefined ? "prefix" : "name", problem);
   return { scope, name: name ?? prefix ?? "" };
@@ -165,7 +166,8 @@ const createLink = route({
       },
     );
     if (typeof requested === "string") throw new AdminError("INVALID_ARGUMENT", requested);
-    // For a token with limits, this lookup also refuses an invocation outside those limits.
+    // For a token with access restrictions, this lookup also refuses an invocation that the token
+    // may not see.
     const { invocationId } = subjectOfLink(requested.target);
     const found = await services.partitions.progress({ invocationId, known: undefined });
     const name = nameOfLink(requested.target);

@@ -52,8 +52,8 @@ export const viewInvocation = route({
 });
 
 /**
- * Returns the handler's usual timing if the index supplies it quickly, else nothing. It is an extra
- * that must not delay the response.
+ * Returns the handler's typical duration if the SQL index supplies it quickly, else nothing. It is
+ * optional and must not delay the response.
  */
 async function findUsual(
   { id: except, service, handler }: InvocationView,

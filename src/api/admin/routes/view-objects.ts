@@ -96,8 +96,9 @@ async function findObjects(
 }
 
 /**
- * Reads a page of objects from one partition. A `next_page` reveals an object's key, so for a token
- * with limits a page ends only at an object within those limits, or at the end of the partition.
+ * Reads a page of objects from one partition. The `next_page` cursor reveals an object's key, so
+ * for a token with access restrictions a page ends only at an object that the token may see, or at
+ * the end of the partition.
  */
 async function readPage(
   partitionQuery: ObjectsQuery & { readonly partitionId: number },

@@ -48,7 +48,8 @@ export const viewStateHistory = route({
         limit: NEIGHBOURS_MAX,
       });
     const [earlier, later] = await Promise.all([around("until"), around("since")]);
-    // Ignore earlier invocations if the index is incomplete: it may lack the one that wrote last.
+    // Ignore earlier invocations while the SQL index is incomplete: it may lack the invocation that
+    // last wrote the state.
     const others = [
       ...(earlier.isIndexed ? earlier.invocations.toReversed() : []),
       ...later.invocations,

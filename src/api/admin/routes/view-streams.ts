@@ -107,8 +107,9 @@ const listStreams = route({
 });
 
 /**
- * Reads a page of streams from one partition. A `next_page` is the hash of a stream's name, so for
- * a token with limits it only ever refers to a stream within those limits.
+ * Reads a page of streams from one partition. The `next_page` cursor is the hash of a stream's
+ * name, so for a token with access restrictions it only ever refers to a stream that the token may
+ * see.
  */
 async function readPage(
   partitionQuery: StreamsQuery & { readonly partitionId: number },
@@ -164,7 +165,8 @@ const viewStream = route({
     if (found === undefined) throw refused(notFound(address));
     const stream = decodeJson<StreamDetails>(found);
     if (request.identity.limits === undefined) return { status: 200, json: stream };
-    // For a token with limits, `partitions` finds only the invocations within those limits.
+    // For a token with access restrictions, `partitions` finds only the invocations that the token
+    // may see. Hide the ids of all others.
     const ifSeen = async (id: string | null) => {
       const progressQuery = { invocationId: id as InvocationId, known: undefined };
       return id !== null && (await partitions.progress(progressQuery)) !== undefined ? id : null;

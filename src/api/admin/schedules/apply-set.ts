@@ -51,7 +51,8 @@ export async function planScheduleSet(
 }
 
 /**
- * Applies a plan. Writes before a failure stay, so the next plan finds them unchanged.
+ * Writes and deletes schedules as the plan says. After a failure, earlier writes are not rolled
+ * back, so a retry finds those schedules up to date.
  *
  * @throws AdminError that says how many changes were made
  */

@@ -221,8 +221,8 @@ function checkDueTimes({ timing, startMs, endMs }: ScheduleDefinition, nowMs: nu
   if (startMs !== undefined && endMs !== undefined && endMs < startMs) {
     throw invalidField("end", "it is before the start");
   }
-  // Fast path: most schedules have a future due time, which their partition's leader computes too.
-  // The rest may have only past due times, which is allowed.
+  // Fast path: a schedule without start or end is valid if it has a future due time. Other
+  // schedules are checked below, and may have only past due times.
   if (startMs === undefined && endMs === undefined && dueAfter(timing, nowMs) !== undefined) return;
   const firstMs = dueAfter(timing, (startMs ?? 0) - 1);
   const field = timing.kind === "cron" ? "cron" : timing.kind === "dates" ? "at" : "every";

@@ -1,14 +1,14 @@
 /**
- * Computes the trend of each failure cause: growing, steady, recovering or over. The index knows
- * when each invocation joined a cause, but not which invocations have left it. So the node also
- * remembers the counts of its earlier summaries.
+ * Computes the trend of each failure cause: growing, steady, recovering or over. The SQL index
+ * records when each invocation began to fail for a cause, but not which invocations have stopped
+ * failing. So the node also remembers the counts that it reported earlier.
  */
 import type { ProblemCause, Summary } from "#core/api-types/lists";
 
 const MINUTE_MS = 60_000;
 /** A trend compares now with this many minutes ago. */
 const TREND_MINUTES = 5;
-/** A cause of failed invocations is over after this long without a new failure. */
+/** A cause of terminal failures gets the trend "over" after this long without a new failure. */
 const OVER_MS = 30 * MINUTE_MS;
 /** A count must change by more than this fraction to be a trend. */
 const SHARE_MIN = 0.05;
@@ -22,7 +22,10 @@ type Peaks = Map<number, number>;
 export class CauseTrends {
   #peaks = new Map<string, Peaks>();
 
-  /** Gives each cause its trend, and moves those that are over to the end. */
+  /**
+   * Adds a trend to each failure cause, and moves the causes whose trend is "over" to the end of
+   * the list.
+   */
   add({
     causes,
     as_of,
@@ -51,7 +54,8 @@ export class CauseTrends {
 function trendOfCount(count: number, history: readonly number[]): ProblemCause["trend"] {
   const recent = history.slice(-TREND_MINUTES - 1);
   if (count < Math.max(...recent) * (1 - SHARE_MIN)) return "recovering";
-  // A burst whose count has been constant for two minutes is not growing.
+  // A cause whose invocation count equals that of two minutes ago has levelled off, and is not
+  // growing.
   const isLevel = recent.at(-3) === count;
   return !isLevel && count > (recent[0] ?? 0) * (1 + SHARE_MIN) ? "growing" : "steady";
 }

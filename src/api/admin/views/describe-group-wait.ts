@@ -1,4 +1,6 @@
-/** Describes in a sentence why an invocation waits in a group. */
+/**
+ * Describes in a sentence why an invocation waits in a call group (debounce, batch or singleton).
+ */
 import type { SentencePart, WaitingFor } from "#core/api-types/views";
 import { plain, strong, timeSince, timeUntil } from "./sentence-parts.ts";
 

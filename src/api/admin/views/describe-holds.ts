@@ -1,4 +1,7 @@
-/** Lists the key, slots and permits that an invocation holds, and describes them in a sentence. */
+/**
+ * Lists the object lock, concurrency slots and permits that an invocation holds, and describes them
+ * in a sentence.
+ */
 import type { HoldView, SentencePart } from "#core/api-types/views";
 import {
   ANY_CONCURRENCY,
@@ -10,13 +13,15 @@ import { matchingRule } from "#core/state-machine/index";
 import { type PartitionState, waitOf } from "#runtime/partition/index";
 import { plain, quoted } from "./sentence-parts.ts";
 
-/** Maximum holds that are listed. A handler may hold a thousand permits. */
+/**
+ * Maximum number of held slots and permits that are listed. A handler may hold a thousand permits.
+ */
 const HOLDS_MAX = 100;
 const NAMED_MAX = 3;
 
 /**
- * Lists what an invocation holds. Slots that no rule limits are left out, since no call can wait
- * for them.
+ * Lists the object lock, concurrency slots and permits that an invocation holds. Slots without a
+ * concurrency limit are left out, since no call can wait for them.
  */
 export function findHolds(
   state: PartitionState,
@@ -35,8 +40,8 @@ export function findHolds(
 }
 
 /**
- * Describes the held slots and permits. A held key gets a separate sentence, and only when other
- * calls wait for it.
+ * Describes the concurrency slots and permits that an invocation holds. Its object lock is
+ * described elsewhere, and only when other calls wait for it.
  */
 export function describeHolds(holds: readonly HoldView[]): readonly SentencePart[] {
   const slots = holds.filter(({ kind }) => kind !== "key");

@@ -36,7 +36,9 @@ type Parts = readonly SentencePart[];
 /** Data that the sentence needs besides the invocation itself. */
 interface SentenceContext {
   readonly nowMs: number;
-  /** The invocation that holds the key, if the described invocation waits for that key. */
+  /**
+   * The invocation that holds the object's lock, if the described invocation waits for that lock.
+   */
   readonly holder?: DescribedInvocation | undefined;
 }
 
@@ -130,7 +132,7 @@ function describeFailing(invocation: DescribedInvocation, nowMs: number): Parts 
   const limit = invocation.waiting_for.find((wait) => wait.kind === "limit");
   const isHeld = limit !== undefined && limit.step_index === null;
   const isWaiting = next !== null && timeOf(next) > nowMs;
-  // The node that runs the invocation counts the tries, and only since that node started.
+  // `tries` is counted by the node that runs the invocation, and only since that node started.
   const failed = (isWaiting || isHeld || tries === null ? tries : tries - 1) ?? 1;
   return [
     strong(failed > 1 ? `Try ${failed} failed` : "Failing"),
@@ -173,7 +175,10 @@ function describeQueue(
   ];
 }
 
-/** Describes what the holder of a key is doing, as a clause that follows "which". */
+/**
+ * Describes what the invocation that holds an object's lock is doing, as a clause that follows
+ * "which".
+ */
 function doing(invocation: DescribedInvocation, nowMs: number): Parts {
   const [first] = invocation.waiting_for;
   const { missing_code: missing } = invocation;

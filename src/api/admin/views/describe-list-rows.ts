@@ -7,7 +7,10 @@ import type { InspectedPartition } from "#runtime/partition/index";
 import { type InspectorContext, viewInvocation } from "./invocation-view.ts";
 import { findQueuePositions } from "./limit-waits.ts";
 
-/** State, sentence and error of one invocation, as its partition reports them for a list row. */
+/**
+ * The state, status sentence and error of one invocation, as its partition reports them for a list
+ * row.
+ */
 export interface ListRowDescription {
   /** Missing in responses from earlier versions. */
   readonly state?: State;

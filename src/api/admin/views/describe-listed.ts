@@ -54,8 +54,8 @@ export async function describeList(
 }
 
 /**
- * Adds information that the index lacks: why invocations were paused, and which have lost their
- * deployment.
+ * Adds to a summary's failure causes what the SQL index lacks: why invocations were paused, and
+ * which have lost their deployment.
  */
 export async function explainCauses(
   summary: Summary,
@@ -106,8 +106,8 @@ export function removedDeploymentIds({ document }: SchemaSnapshot): readonly str
 }
 
 /**
- * Cache of the last summary's pause errors. A cause's error stays the same until another invocation
- * is paused.
+ * Creates the cache of the errors for which invocations were paused, by failure cause. An entry
+ * stays valid until another invocation is paused for that cause.
  */
 const newExplained = () => ({ errors: new Map<string, string | null>() });
 

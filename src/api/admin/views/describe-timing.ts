@@ -5,8 +5,8 @@ import { plain, quoted, strong, timeSince } from "./sentence-parts.ts";
 import type { StepGroup, TimeSpent } from "./time-spent.ts";
 
 /**
- * The group of steps that took longest, in the invocation itself or in an invocation that it
- * called.
+ * The group of similarly named steps that took longest, in the invocation itself or in an
+ * invocation that it called.
  */
 export interface SlowestStepGroup {
   readonly run: TimeSpent;

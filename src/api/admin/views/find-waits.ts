@@ -33,7 +33,7 @@ export interface InspectedInvocation {
   readonly status: InvocationStatus;
   readonly state: PartitionState;
   readonly attemptOf: AttemptOf;
-  /** The queue of calls that wait for the invocation's key. */
+  /** The queue of calls that wait for the lock on the invocation's object key. */
   readonly keyQueue: KeyQueue;
   readonly positions?: QueuePositions | undefined;
   readonly isHeld?: ((service: string) => boolean) | undefined;
@@ -41,7 +41,10 @@ export interface InspectedInvocation {
 
 /** From this protocol version on, handlers report what they await. */
 const AWAITING_VERSION = 7;
-/** Maximum awaited things that are listed. A handler may await thousands. */
+/**
+ * Maximum number of awaited operations (calls, timers, signals and so on) that are listed. A
+ * handler may await thousands.
+ */
 const WAITS_MAX = 100;
 
 export function findWaits(inspected: InspectedInvocation): InvocationWaits {
@@ -79,8 +82,8 @@ export function findWaits(inspected: InspectedInvocation): InvocationWaits {
     case "suspended":
       return awaited(inspected, wait, reason.awaiting);
     case "invoked":
-      // The state does not record that a cluster pause holds back a call without a limit. Only the
-      // leader knows.
+      // The partition state does not show that a cluster-wide pause holds back a call that has no
+      // flow-control limit. Only the leader tracks that, so check `isHeld`.
       if (inspected.isHeld?.(status.metadata.target.service)) return one({ kind: "release" });
       return duringAttempt(inspected, wait, attemptOf(id)) ?? one({ kind: "slot" });
   }
@@ -106,9 +109,9 @@ function duringAttempt(
 }
 
 /**
- * Returns the parts of a future that have not completed. Without a future, returns the `run` steps
- * in progress. If there are none and the handler's protocol does not report what it awaits, returns
- * all open steps.
+ * Returns what the handler still awaits: the uncompleted parts of the future that it reported.
+ * Without a future, returns the `run` steps in progress. If there are none and the handler's
+ * protocol version reports no futures, returns all open steps.
  */
 function awaited(
   inspected: InspectedInvocation,
@@ -155,8 +158,8 @@ function keyOf(signal: number | string): number | string {
 }
 
 /**
- * Returns whether one completion is enough for the future. The cancel signal is ignored, which may
- * leave a single nested future that decides.
+ * True if any one result completes the awaited future (as in a race), false if all are needed. The
+ * cancel signal is ignored. If that leaves only one nested future, that future decides.
  */
 function needsOne({ combinator, completions, signals, namedSignals, nested }: Future): boolean {
   const own = [
@@ -178,8 +181,9 @@ function waitForSignal(id: InvocationId, signal: number | string): WaitingFor {
 }
 
 /**
- * Adds the scope to the name of a stream that is being read. The journal does not record that a
- * read inherited its scope, so this checks the waiters of the scoped stream.
+ * Adds the scope to the name of a stream that the invocation waits to read. The journal does not
+ * record that the read inherited the invocation's scope, so this looks for the invocation among the
+ * scoped stream's waiters.
  */
 function withScope(key: string, { id, status, state }: InspectedInvocation): string {
   const { scope } = status.metadata.target;

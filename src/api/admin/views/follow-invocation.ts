@@ -19,8 +19,8 @@ import { throttleEvents, waitForUpdate } from "./wait-for-update.ts";
 /** The position from which a client resumes following an invocation. */
 export interface FollowPosition {
   /**
-   * The incarnation of the invocation that the client followed. Undefined if the client has
-   * received no event yet.
+   * Identifies the followed invocation among those that have used the same id. Undefined if the
+   * client has received no event yet.
    */
   readonly incarnation: number | undefined;
   /** Number of journal entries that the client already has. */
@@ -155,7 +155,7 @@ class PageEvents {
     });
     if (bytes === undefined) return undefined;
     const view = JSON.parse(Buffer.from(bytes).toString()) as InvocationView;
-    // Compare without the time and the sentence, whose durations change constantly.
+    // Compare without the timestamp and the status sentence, whose durations change constantly.
     const viewJson = JSON.stringify({ ...view, as_of: "", sentence: [] });
     if (viewJson === this.#lastSentView) return undefined;
     this.#lastSentView = viewJson;

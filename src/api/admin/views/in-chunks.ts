@@ -14,7 +14,11 @@ const CHUNK_ITEMS = 1_000;
  */
 const FREE_ENTRIES = 50;
 
-/** @param countOf returns the number of entries or steps in an item */
+/**
+ * Yields the items in chunks, and lets the event loop run between chunks.
+ *
+ * @param countOf returns the number of journal entries or steps in an item
+ */
 export async function* inChunks<T>(
   items: readonly T[],
   countOf: (item: T) => number = () => 1,

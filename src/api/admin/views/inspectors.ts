@@ -40,8 +40,8 @@ import { readTimeSpent, type TimeSpentQuery } from "./time-spent.ts";
 import { type PayloadsQuery, readWholePayloads } from "./whole-payloads.ts";
 
 /**
- * The request of each query, by name. Nodes of different versions query each other, so fields may
- * only be added.
+ * The request type of each query that the admin API sends to partition leaders, by name. Nodes of
+ * different versions query each other, so fields may only be added.
  */
 export interface InspectorQueries {
   readonly "console.invocation": { readonly id: InvocationId };

@@ -34,22 +34,26 @@ import { findMissingCode } from "./missing-code.ts";
 import { plain } from "./sentence-parts.ts";
 
 /**
- * Context of an inspector's query: the current time, the registered services, and what the client
- * may see.
+ * Context of a read-only query on a partition's leader: the current time, the registered services,
+ * and what the client may see.
  */
 export interface InspectorContext {
   readonly nowMs: number;
   readonly schema: SchemaSnapshot;
   readonly queues: KeyQueues;
   /**
-   * Queries the coordinator partitions of limits. Without it, waiting calls show no queue position.
+   * Queries the partitions that coordinate flow-control limits. Without it, waiting calls show no
+   * queue position.
    */
   readonly coordinators?: PartitionInspection | undefined;
   /**
    * Hides queue positions, because the client may not learn how many calls of other clients wait.
    */
   readonly hidesPlaces?: boolean | undefined;
-  /** The limits of the client's token. The client must not learn the ids of calls outside them. */
+  /**
+   * The access restrictions of the client's token. The client must not learn the ids of calls
+   * outside them.
+   */
   readonly limits?: TokenRestrictions | undefined;
   /** Returns whether a cluster pause holds back the calls of a service. */
   readonly isHeld?: InspectedInvocation["isHeld"];
@@ -86,8 +90,8 @@ export async function viewInvocation(
     const holderId = wait?.kind === "lock" ? (wait.holder?.id as InvocationId) : undefined;
     const holder = holderId && viewFieldsOf(state, holderId, known);
     const isCounted = (fields.tries ?? 0) >= eventCountOf(state, id);
-    // A node counts tries only since it started, but the page lists all failed attempts. Leave out
-    // a count that is too low.
+    // A node counts an invocation's tries only since the node started, but the console lists all
+    // failed attempts. Leave out a count that is lower than that list.
     const described = isCounted ? fields : { ...fields, tries: null };
     const sentence = describeInvocation(described, { nowMs, holder });
     const status = state.invocations.get(id);
@@ -98,7 +102,7 @@ export async function viewInvocation(
 
 /**
  * Parses in advance, in chunks, the journal that the view will need: the invocation's own, or that
- * of its key's holder.
+ * of the invocation that holds the object lock for which it waits.
  */
 async function readAhead(partition: InspectedPartition, id: InvocationId): Promise<void> {
   const journal = await partition.read((state) => {

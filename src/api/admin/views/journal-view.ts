@@ -115,7 +115,7 @@ export interface StepsQuery {
 
 export interface FoundStep extends Pick<Step, "index" | "kind" | "name"> {
   readonly isOpen: boolean;
-  /** For a signal, the `digestOf` its result. */
+  /** For a signal, the hash of its result, as `digestOf` computes it. */
   readonly digest?: string | undefined;
 }
 

@@ -1,4 +1,7 @@
-/** Checks whether the steps that a rerun keeps still agree with the state of the object. */
+/**
+ * A rerun keeps the first steps of an invocation's journal. This checks whether those steps still
+ * agree with the current state of the object.
+ */
 import { findStaleState, type StaleValue } from "#core/journal/index";
 import { type InvocationId, instanceOf, shortenText } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
@@ -13,7 +16,10 @@ export interface KeptStateQuery {
 export interface KeptStateComparison {
   /** One readable line for each state key that differs, up to `SHOWN_MAX`. */
   readonly differences: readonly string[];
-  /** The kept steps use the state, and another invocation may change it before the rerun starts. */
+  /**
+   * True if the journal steps that the rerun keeps use the object's state, and another invocation
+   * holds its lock and may change it before the rerun starts.
+   */
   readonly mayChange: boolean;
 }
 
@@ -27,7 +33,8 @@ export function compareKeptState(
   return partition.read((state) => {
     const status = state.invocations.get(id);
     let mayChange = false;
-    // Report no differences: the partition refuses such a rerun and gives the reason.
+    // An unfinished invocation, or one without a journal, cannot be rerun. Report no differences:
+    // the partition refuses the rerun and gives the reason.
     if (status?.kind !== "completed" || status.journalLength === 0) {
       return { differences: [], mayChange };
     }

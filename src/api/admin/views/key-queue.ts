@@ -12,8 +12,8 @@ export const NO_QUEUE: KeyQueue = new Float64Array(0);
 const SHORT_MAX = 1_000;
 const COUNTED_MAX = 1_000_000;
 /**
- * Cache time per queue entry. Counting takes about 3 µs per entry, and a count is cached for 30
- * times that.
+ * Milliseconds for which a counted queue is cached, per entry in the queue. This is about 30 times
+ * the 3 µs that counting an entry takes.
  */
 const KEPT_MS_EACH = 0.1;
 const KEPT_MS_MAX = 30_000;

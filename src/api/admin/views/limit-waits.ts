@@ -1,5 +1,6 @@
 /**
- * Fetches queue positions and slot holders from the coordinator partitions of limits and groups.
+ * Fetches queue positions and slot holders from the partitions that coordinate flow-control limits
+ * and call groups.
  */
 import type { SlotHolder } from "#core/api-types/limit-usage";
 import type { WaitingFor } from "#core/api-types/views";
@@ -26,11 +27,17 @@ import {
 import type { InspectorContext } from "./invocation-view.ts";
 
 export interface QueuePositions {
-  /** The wait of each ticket, by ticket name. */
+  /**
+   * The queue position and cause of each waiting ticket (a call's request to a flow-control limit),
+   * by ticket name.
+   */
   readonly tickets?: ReadonlyMap<string, LimitWaitRow>;
-  /** The wait of each call in a group, by invocation id. */
+  /**
+   * The waiting status of each call in a call group (debounce, batch or singleton), by invocation
+   * id.
+   */
   readonly groups?: ReadonlyMap<InvocationId, GroupWait> | undefined;
-  /** The holders of slots, by the path of the level. */
+  /** The calls that hold concurrency slots, by limit path. */
   readonly holders?: ReadonlyMap<string, readonly SlotHolder[]> | undefined;
 }
 
@@ -39,16 +46,16 @@ type Seat = Parameters<typeof queryGroupWaits>[1][number];
 type TicketWait = Omit<LimitWait, "since" | "step_index"> & { readonly since?: string };
 
 /**
- * Maximum tickets of one invocation whose position is fetched. A handler may wait for a thousand
- * permits.
+ * Maximum number of an invocation's tickets (requests to flow-control limits) whose queue position
+ * is fetched. A handler may wait for a thousand permits.
  */
 const TICKETS_MAX = 10;
 
 const HOLDERS_MAX = 5;
 
 /**
- * Fetches the queue positions of invocations. Sends no query unless an invocation waits for a limit
- * or in a group.
+ * Fetches the queue positions of invocations. Sends no query unless an invocation waits for a
+ * flow-control limit or in a call group.
  */
 export async function findQueuePositions(
   partition: InspectedPartition,
@@ -64,7 +71,8 @@ export async function findQueuePositions(
     if (wait !== undefined) tickets.push(...ticketsOf(wait).slice(0, TICKETS_MAX));
   }
   const positions = await queryTicketPositions(coordinators, tickets);
-  // A node of an earlier version reports only that the client has limits, not which limits.
+  // A node of an earlier version reports only that the client's token is restricted, not how. Then
+  // no other call may be named.
   const mayName = hidesPlaces !== true || limits !== undefined;
   const groups = mayName
     ? await unlessUnavailable(findRunners(coordinators, seats, limits))
@@ -76,8 +84,8 @@ export async function findQueuePositions(
 }
 
 /**
- * Adds the holders of the slots that the tickets wait for. Lists skip this, since it makes the
- * coordinators search.
+ * Adds the calls that hold the concurrency slots for which the given invocations wait. Lists skip
+ * this, since the limits' coordinator partitions have to search for them.
  */
 export async function withHolders(
   positions: QueuePositions,
@@ -96,8 +104,8 @@ export async function withHolders(
 }
 
 /**
- * Fetches the call that will run for each waiter in a group. A group may span keys, so this hides
- * the ids of calls outside the token's limits.
+ * For each call that waits in a call group, fetches the invocation that will run on its behalf. A
+ * group may span keys, so this hides the ids of invocations that the client's token may not see.
  */
 async function findRunners(
   coordinators: PartitionInspection,

@@ -43,15 +43,15 @@ export interface LiveClient {
 }
 
 /**
- * Timing hints that the index adds to a refreshed response. They are removed before the response
- * goes to clients.
+ * Timing hints that the SQL index adds to a refreshed response. They are removed before the
+ * response goes to clients.
  */
 interface Pace {
   /** If the response has cached counts, the time until newer counts are available. */
   readonly renew_in_ms?: number;
   /**
-   * Time spent waiting for other queries, and for changes that the index applies whether or not any
-   * page is open. It does not count as cost.
+   * Time that the computation waited for other queries, or for routine updates of the SQL index. It
+   * does not count toward the refresh's CPU cost.
    */
   readonly waited_ms?: number;
 }
@@ -63,7 +63,10 @@ interface ComputedResponse extends LiveResponse {
   readonly changeCount: number;
   readonly costMs: number;
   readonly staleAtMs: number;
-  /** False while the response reports the progress of indexing. */
+  /**
+   * False while the SQL index is still being built, so that the response is incomplete and reports
+   * the progress.
+   */
   readonly isWhole: boolean;
 }
 
@@ -244,8 +247,8 @@ export class LiveResponses {
   }
 
   /**
-   * Resolves with a response whose computation began after number `order`, or that is still
-   * current.
+   * Resolves with a response that is still current, or whose computation has a higher sequence
+   * number than `order`. Starts a computation if necessary.
    */
   async #makeSince(topic: Topic, order: number): Promise<ComputedResponse> {
     const { latest } = topic;
@@ -304,8 +307,8 @@ export class LiveResponses {
     const inUse = [...this.#topics.values()].filter(
       ({ clientCount, usedAtMs }) => clientCount > 0 || usedAtMs + USED_MS > performance.now(),
     );
-    // Take the minimum, since other work on the machine delays some computations without adding to
-    // their cost.
+    // Estimate a query's CPU cost by its fastest recent refresh, since other work on the machine
+    // inflates the slower timings.
     const costOf = ({ costsMs }: Topic) => (costsMs.length === 0 ? 0 : Math.min(...costsMs));
     const costMs = inUse.reduce((sum, topic) => sum + costOf(topic), 0);
     const pauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, costMs / SHARE));
@@ -326,7 +329,7 @@ export class LiveResponses {
       keepNewest(topic, made);
       return made;
     } catch (error) {
-      // The computation was aborted, but new clients have arrived since and wait for it.
+      // Retry if the computation was aborted, but new clients have arrived since and wait for it.
       if (signal.aborted && topic.clientCount > 0) return this.#renew(topic);
       throw error;
     }
@@ -342,7 +345,8 @@ export class LiveResponses {
     const changeCount = this.#changeCount;
     const startMs = performance.now();
     const isForgotten = () => order <= this.#forgottenUpTo;
-    // Ignore an error after `forget`, since the index aborts its queries at the same time.
+    // Ignore an error if `forget` was called during the computation, since the SQL index aborts its
+    // queries at the same time.
     const found = await answer(isRenewal, signal).catch((error: unknown) => {
       if (!isForgotten()) throw error;
       return {};

@@ -8,7 +8,10 @@ import type { DeploymentId } from "#core/model/index";
 import { findDeployment, type SchemaSnapshot } from "#runtime/schema/index";
 import { plain, quoted, strong } from "./sentence-parts.ts";
 
-/** The target and the pin, which together decide on which deployment an invocation runs. */
+/**
+ * An invocation's target handler and pinned deployment, which together decide on which deployment
+ * it runs.
+ */
 export interface InvocationRouting {
   readonly target: { readonly service: string; readonly handler: string };
   /**

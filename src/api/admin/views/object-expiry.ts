@@ -8,7 +8,7 @@ export interface ExpiryQuery {
   readonly service: string;
   /** Idle time after which an object expires. If null, the objects are only counted. */
   readonly expiresAfterMs: number | null;
-  /** The `next` of the previous response, which is the name of an instance. */
+  /** The paging cursor: the `next` of the previous response, which names an object instance. */
   readonly after: string | null;
 }
 
@@ -24,8 +24,9 @@ const READ_ROWS = 500;
 const ANSWER_ROWS_MAX = 10_000;
 
 /**
- * Returns the time from which an object's expiry is counted. An object that was in use when it was
- * due, or whose expiry handler failed, is queued again, which restarts the count.
+ * Returns the time from which an object counts as idle. If the object was in use when it was due to
+ * expire, or its expiry handler failed, it is queued for expiry again, which restarts its idle
+ * time.
  */
 function idleSinceMs(sinceMs: number, times: ObjectTimes | undefined): number {
   return Math.max(sinceMs, times?.writtenAtMs ?? 0, times?.queuedAtMs ?? 0);
@@ -48,7 +49,8 @@ export async function countExpiring(
   { nowMs }: { readonly nowMs: number },
 ): Promise<ExpiryResponse> {
   const row = await partition.read((state) => state.catalogue.services().get(service));
-  // Writes are not timestamped while the service has no expiry, so the idle time would start now.
+  // Objects' writes are not timestamped while the service has no expiry setting, so assume that
+  // their idle time starts now.
   const sinceMs = row?.expiresAfterMs === undefined ? nowMs : row.sinceMs;
   const tables = await partition.tables();
   const later = [...EXPIRY_SPANS.map(() => 0), 0];

@@ -18,10 +18,10 @@ export interface ObjectsQuery {
   readonly prefix: string;
   /** If null, objects of all scopes and objects without a scope are listed. */
   readonly scope: string | null;
-  /** The `next` of the previous response, which is the name of an instance. */
+  /** The paging cursor: the `next` of the previous response, which names an object instance. */
   readonly after: string | null;
   readonly limit: number;
-  /** The limits of the client's token. */
+  /** The access restrictions of the client's token. */
   readonly limits?: TokenRestrictions | undefined;
 }
 
@@ -30,8 +30,8 @@ export interface ObjectsResponse {
   /** Cursor of the next page, or null at the end of the partition. */
   readonly next: string | null;
   /**
-   * True if `next` names an object outside the token's limits. It must then not be sent to the
-   * client.
+   * True if `next` names an object that the client's token may not see. It must then not be sent to
+   * the client.
    */
   readonly isNextOutside?: boolean;
 }
@@ -70,8 +70,8 @@ export async function listObjects(
 }
 
 /**
- * Queries a leader for the objects within a token's limits. This also works with a leader of an
- * earlier version.
+ * Queries a partition's leader for the objects that a restricted token may see. This also works
+ * with a leader of an earlier version.
  */
 export async function listObjectsWithinLimits(
   inspection: PartitionInspection,
@@ -83,7 +83,7 @@ export async function listObjectsWithinLimits(
   if (answer === undefined) return undefined;
   const { objects, next } = decodeJson<ObjectsResponse>(answer);
   const { service } = query;
-  // Filter again here, because leaders of earlier versions ignore the limits.
+  // Filter again here, because leaders of earlier versions ignore the token's restrictions.
   const shown = objects.filter(({ key, scope }) =>
     isWithinRestrictions(limits, { service, key, scope: scope ?? undefined }),
   );

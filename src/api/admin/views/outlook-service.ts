@@ -38,8 +38,8 @@ const CHANGES_MAX = 50;
 const CHANGES_MS = 7 * 24 * 60 * MINUTE_MS;
 const AUDIT_ENTRIES = 200;
 /**
- * Share of a CPU core that gathering may use. The next two constants bound the time between two
- * gatherings.
+ * Share of a CPU core that recomputing the overview of upcoming work and recent changes may use.
+ * `KEPT_MS_MIN` and `KEPT_MS_MAX` bound the time between two computations.
  */
 const SHARE = 0.005;
 const KEPT_MS_MIN = 1_000;
@@ -50,7 +50,10 @@ const KEPT_MS_MAX = 30_000;
  */
 const FAILING_KEPT_MS = 4_000;
 const KEPT_MS_PER_SCHEDULE = 3;
-/** A partition without a leader must not hold up the rest. */
+/**
+ * Timeout for each data source, so that a partition without a leader does not hold up the whole
+ * response.
+ */
 const SOURCE_TIMEOUT_MS = 2_000;
 
 interface Gathered {
@@ -67,7 +70,10 @@ interface Audited {
 /** The failing schedules, or undefined if no read of the schedules has succeeded yet. */
 type Failing = readonly FailingSchedule[] | undefined;
 
-/** The cached results. They contain the error messages of schedules. */
+/**
+ * The cached results that all unrestricted clients share. They contain the error messages of
+ * schedules.
+ */
 interface Shared {
   whole?: {
     readonly gathered: Promise<Gathered>;
@@ -80,8 +86,9 @@ interface Shared {
 const newShared = (): Shared => ({});
 
 /**
- * Serves `GET /stet/outlook`. Clients without limits share one cached result. A source that does
- * not respond in time is left out of the result.
+ * Serves `GET /stet/outlook`: upcoming timers and schedules, and recent changes. Clients without
+ * access restrictions share one cached result. A data source that does not respond in time is left
+ * out.
  */
 export class OutlookService {
   #audited: Audited = { last: 0, entries: [] };
@@ -100,8 +107,10 @@ export class OutlookService {
   }
 
   /**
-   * @param services the services, restricted to what the client may see. A client with limits gets
-   *   only its own schedules
+   * Returns the upcoming timers and schedules, and the recent changes, that a client may see.
+   *
+   * @param services the admin API's dependencies, restricted to what the client may see. A
+   *   restricted client gets only its own schedules
    */
   async answer(services: AdminServices, { limits, seesAudit }: ClientView): Promise<Outlook> {
     if (limits !== undefined) return (await this.#gather(services, true)).outlook;

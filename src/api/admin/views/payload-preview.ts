@@ -15,7 +15,7 @@ export function previewOf(value: Uint8Array, bytesMax: number): PayloadPreview {
   try {
     return { text: decoder.decode(shown), isText: true, isWhole };
   } catch {
-    // Each byte takes two characters.
+    // In hexadecimal each byte takes two characters, so show half as many bytes.
     const first = value.subarray(0, Math.ceil(bytesMax / 2));
     const isAll = first.length === value.length;
     return { text: Buffer.from(first).toString("hex"), isText: false, isWhole: isAll };

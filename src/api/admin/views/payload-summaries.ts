@@ -78,8 +78,8 @@ export async function readPayloadSummaries(
 }
 
 /**
- * Returns the business fields of a handler, followed by those of its service. Fields set by an
- * operator replace those in the service's metadata.
+ * Returns the JSON paths of the input fields that lists show for a handler (its business fields),
+ * followed by those of its service. Fields set by an operator replace those in the metadata.
  */
 export function aboutPathsOf(
   schema: SchemaSnapshot,

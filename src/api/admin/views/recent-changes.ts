@@ -17,10 +17,14 @@ const NAMES_MAX = 3;
 const RELEASE_UPDATES_MAX = 5;
 /** The console's start page shows a rollback for this long, unless its deployment is removed. */
 const ROLLBACK_SHOWN_MS = 24 * 3_600_000;
-/** An audit entry within this time of a change of the same kind is taken to record that change. */
+/**
+ * An audit entry is matched to a change of the same kind if their times differ by at most this
+ * much.
+ */
 const SAME_MS = 5_000;
 /**
- * Audited operations that other sources describe better, with the kind of change that each makes.
+ * Audited operations whose changes are already listed from other data, each with the kind of change
+ * that it makes.
  */
 const DESCRIBED: readonly (readonly [RecentChange["kind"], RegExp])[] = [
   ["deployment", /^(create|delete)_deployment/],
@@ -69,7 +73,7 @@ export function changesOfDeployments(document: Document): readonly RecentChange[
 }
 
 /**
- * Lists the steps of releases. The start of a release is left out, since it appears as the
+ * Lists the steps of gradual releases. The start of a release is left out, since it appears as the
  * registration of its deployment.
  */
 export function changesOfReleases({ releases = [] }: Document): readonly RecentChange[] {
@@ -89,8 +93,8 @@ function describeStep({ state, percent, by }: ReleaseChange): string {
 }
 
 /**
- * Lists running releases and recent rollbacks. A rollback is dropped once a later deployment has
- * one of its services.
+ * Lists running gradual releases and recent rollbacks. A rollback is dropped once a later
+ * deployment registers one of its services.
  */
 export function releaseUpdatesOf(document: Document, nowMs: number): readonly ReleaseUpdate[] {
   const { deployments, releases = [] } = document;
@@ -211,7 +215,10 @@ export function withAudit(
   return [...signed, ...others];
 }
 
-/** Returns null if the API was open, since the log then has no identity. */
+/**
+ * Returns the identity that made an audited change, or null if it is unknown or the API required no
+ * authentication.
+ */
 function whoMade(entry: AuditRow | undefined): string | null {
   return entry?.proof === "open" ? null : (entry?.identity ?? null);
 }

@@ -1,4 +1,7 @@
-/** Presents stalled limits and groups as causes, for the console's start page and `stet causes`. */
+/**
+ * Presents flow-control limits and call groups whose queues have stalled as problem causes, for the
+ * console's start page and `stet causes`.
+ */
 import { createHash } from "node:crypto";
 import type { ProblemCause } from "#core/api-types/lists";
 import { formatTime } from "#core/model/index";
@@ -16,8 +19,8 @@ const CAUSES_MAX = 50;
 const FINGERPRINT_CHARACTERS = 12;
 
 /**
- * Converts stalls to causes. A token sees a cause only if it may see the level's counters and every
- * call that the cause names.
+ * Converts stalled limits and call groups to problem causes. A restricted token sees a cause only
+ * if it may see the limit's or group's counters, and every call that the cause names.
  */
 export function causesOfStalls(
   stalls: readonly Stall[],
@@ -25,7 +28,8 @@ export function causesOfStalls(
   schema: SchemaView,
 ): readonly ProblemCause[] {
   const isShared = limits && findSharedLimits(schema);
-  // A group may count the calls of all keys of its service.
+  // A call group's count may cover all keys of its service, so the token needs the right to list
+  // the service.
   const seesCount = ({ kind, name, oldest: { target } }: Pick<Stall, "kind" | "name" | "oldest">) =>
     limits === undefined ||
     isShared === undefined ||

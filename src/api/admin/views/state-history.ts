@@ -88,8 +88,9 @@ export async function viewStateHistory(
   const { status, values, steps } = own;
   const [startMs, endMs] = [startedAtOf(status) ?? NEVER, endOf(status) ?? NEVER];
   const { before, after, isWhole } = await readOthers(partition, query, { startMs, endMs });
-  // The key can pass to the next holder within one millisecond, and other invocations write while a
-  // shared handler runs.
+  // An access in the invocation's start millisecond counts as earlier, since the object's lock can
+  // change hands within a millisecond. Other invocations' accesses count as concurrent only for a
+  // shared handler, which holds no lock.
   const isEarlier = ({ atMs }: StateAccess) => atMs <= startMs;
   const isDuring = ({ atMs }: StateAccess) => isShared(status) && atMs <= endMs;
   const earlier = before.filter(isEarlier);
@@ -118,7 +119,7 @@ export async function viewStateHistory(
   };
 }
 
-/** An invocation that has held the key. */
+/** An invocation that has held the object's lock, and the time for which it did. */
 interface Holder {
   readonly id: InvocationId;
   readonly startMs: number;
@@ -156,12 +157,13 @@ async function readOthers(
   return { before: back.seen.reverse().flat(), after: forth.seen.flat(), isWhole };
 }
 
-/** Returns the invocations that held the key, in the order in which they held it. */
+/** Returns the invocations that held the object's lock, in the order in which they held it. */
 async function findHolders(partition: InspectedPartition, ids: ReadonlySet<InvocationId>) {
   const holders: Holder[] = [];
   for (const id of ids) {
     const status = await partition.read((state) => state.invocations.get(id));
-    // Shared handlers write nothing, and may read what was there when their attempt began.
+    // Skip shared handlers: they write nothing, and may read stale state from the start of their
+    // attempt.
     if (status === undefined || isShared(status)) continue;
     const startMs = startedAtOf(status);
     if (startMs !== undefined) holders.push({ id, startMs, endMs: endOf(status) ?? NEVER });
@@ -174,8 +176,8 @@ function bytesOf({ name, input, result }: Step): number {
 }
 
 /**
- * Returns the first writes, plus the last write of each name. Without the last writes, the state
- * would seem to end with a value that was overwritten.
+ * Selects the writes to show: the first few, plus the last write of each state key. Without the
+ * last writes, the state would seem to end with a value that was overwritten.
  */
 function shownWrites(
   writes: readonly StateAccess[],
@@ -235,7 +237,7 @@ function showing(previewBytes: number): Show {
 }
 
 /**
- * Returns the value of each name before an invocation. The sources, best first, are the
+ * Returns the value that each state key had before an invocation. The sources, best first, are the
  * invocation's own read, the last earlier access, a later read, and the current state.
  */
 export function valuesBefore(

@@ -24,7 +24,7 @@ export interface StreamsQuery {
   readonly scope: string | undefined;
   readonly after: InvocationId | undefined;
   readonly limit: number;
-  /** The limits of the client's token. */
+  /** The access restrictions of the client's token. */
   readonly limits: TokenRestrictions | undefined;
 }
 
@@ -39,8 +39,8 @@ interface Now {
 }
 
 /**
- * Maximum work for one response. Each stream counts as one unit, plus more if its head has long
- * lists.
+ * Maximum work for one page of the stream list. Each scanned stream counts as one unit, plus more
+ * if its metadata row has long lists.
  */
 const WORK_UNITS_MAX = 5_000;
 const ITEMS_PER_WORK_UNIT = 10;

@@ -32,7 +32,10 @@ export interface StepGroup {
   readonly longest: TimedStep | null;
 }
 
-/** The time span of a step, or of the wait that a signal ended. */
+/**
+ * The time span of a journal step. For a signal, it is the time that the handler waited for the
+ * signal.
+ */
 export interface TimedStep extends TimeSpan {
   readonly index: number;
   readonly kind: TimeCategory;
@@ -166,11 +169,14 @@ function outside(kind: TimeCategory, totalMs: number, failedTries: number): read
 }
 
 /**
+ * Returns the time spans of an invocation's steps.
+ *
  * @param nowMs undefined if the invocation has ended, in which case steps without a result were not
  *   awaited
  */
 async function timedSteps(steps: readonly Step[], startMs: number, nowMs?: number) {
-  // If several steps are open, only the last counts. The earlier steps are mostly timeouts.
+  // If several steps are unfinished, attribute the time only to the last. The earlier ones are
+  // mostly sleeps that serve as timeouts.
   const open = steps.findLast(({ kind, endMs }) => endMs === undefined && isAtWork(kind));
   const timedOf = (step: Step): TimedStep | [] => {
     const { index, kind, called, previousMs } = step;

@@ -14,7 +14,7 @@ import { sampleHandlerRuns, usualStepsIn } from "./usual-steps.ts";
 
 /** Maximum callees that are read. The longest calls are read first. */
 const CALLED_MAX = 32;
-/** A call that takes a smaller share of the total time is not read. */
+/** A callee's timing is read only if the call takes at least this share of the total time. */
 const CALL_SHARE_MIN = 0.05;
 /** Minimum number of other runs from which the usual timing is computed. */
 const USUAL_RUNS_MIN = 3;
@@ -59,8 +59,8 @@ async function readCalled(root: TimeSpent, services: AdminServices): Promise<Cal
 }
 
 /**
- * Returns the usual timing of the handler. Returns null if the index fails too, since the request
- * is about the invocation itself.
+ * Returns the handler's typical timing, or null if there are too few other runs. A failure of the
+ * SQL index also gives null, since the comparison is optional.
  */
 async function usualFor(run: TimeSpent, services: AdminServices): Promise<HandlerSteps | null> {
   const sample = await sampleHandlerRuns(run, services).catch(() => []);
@@ -70,13 +70,14 @@ async function usualFor(run: TimeSpent, services: AdminServices): Promise<Handle
 
 function usualOf(group: StepGroup, usual: HandlerSteps | null): number | undefined {
   const step = usual?.steps.find((each) => stepGroupKeyOf(each) === stepGroupKeyOf(group));
-  // Scale by the share on the critical path, since concurrent steps overlap.
+  // Scale the typical duration by the steps' share on the critical path, since concurrent steps
+  // overlap.
   return step && Math.round((step.median_ms * group.count * group.pathMs) / (group.totalMs || 1));
 }
 
 /**
- * Finds the longest group of steps. Descends into a call as long as one group in the callee took
- * most of the call's time.
+ * Finds the group of similarly named steps that took longest. Descends into a call as long as one
+ * such group in the callee took most of the call's time.
  */
 function longestIn(
   run: TimeSpent,

@@ -14,7 +14,10 @@ export interface NamedHandler {
 }
 
 const SAMPLE_MAX = 100;
-/** Maximum steps in a sample, so a sample of long invocations has fewer of them. */
+/**
+ * Maximum journal steps in a sample of invocations, so a sample of long invocations holds fewer
+ * invocations.
+ */
 const SAMPLE_STEPS_MAX = 30_000;
 /**
  * Maximum bytes of payloads in a sample's journals. The invocation that reaches this limit is the
@@ -43,8 +46,8 @@ export function sampleHandlerRuns(
   of: NamedHandler,
   services: AdminServices,
 ): Promise<readonly TimeSpent[]> {
-  // Clients with limits get a separate `inspection` for each request, so they share no cached
-  // sample.
+  // Clients with access restrictions get a separate `inspection` for each request, so they share no
+  // cached sample.
   const kept = services.caches.of(services.inspection, newSamples);
   const [name, nowMs] = [`${of.service}/${of.handler}`, services.clock.monotonicMs()];
   for (const [each, { untilMs }] of kept) {

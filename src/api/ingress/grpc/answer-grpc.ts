@@ -85,7 +85,8 @@ function findUnary(
 ): UnaryMethod {
   const { request, environment } = call;
   if (builtIn !== undefined) {
-    // The message may name a handler that is missing from this node's copy of the registry.
+    // Retry with the latest registry if needed: the message may name a handler that this node's
+    // copy still lacks.
     return (received) =>
       withLatestRegistry(call, () => builtIn.answer({ request, received, environment }));
   }

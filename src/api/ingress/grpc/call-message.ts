@@ -55,7 +55,11 @@ export function resolveCallMessage(
   };
 }
 
-/** @throws IngressError if it cannot be read */
+/**
+ * Returns the bytes of a payload message, converting a `google.protobuf.Value` to JSON text.
+ *
+ * @throws IngressError if the value is malformed
+ */
 export function payloadOf(payload: PayloadMessage | undefined): Uint8Array {
   if (payload?.json === undefined) return payload?.data ?? EMPTY_BODY;
   try {

@@ -7,15 +7,15 @@ export const CALL_METADATA_NAMES = {
   binaryKey: "stet-key-bin",
   scope: "stet-scope",
   limitKey: "stet-limit-key",
-  /** Any value except "false" makes the call a send. */
+  /** The metadata key that makes a call one-way (a send), with any value except "false". */
   send: "stet-send",
   delay: "stet-delay",
   idempotencyKey: "idempotency-key",
 } as const;
 
 /**
- * Metadata that the methods of the `Ingress` service use too, for fields that their message leaves
- * out.
+ * Call options from the gRPC metadata. The `Ingress` service's methods use them for fields that
+ * their message leaves out.
  */
 export interface CallMetadata {
   readonly scope: string | undefined;

@@ -1,4 +1,7 @@
-/** Authenticates and identifies handlers that dial in because no node can reach them. */
+/**
+ * Authenticates and identifies handler processes that dial in: they open the connection to Stet,
+ * because no node can reach them.
+ */
 import { DIAL_IN_NAME_RULE, isDialInName } from "#core/model/index";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
@@ -33,7 +36,8 @@ export function dialInsOf({ request, format, environment }: DialInCall): DialInS
     throw new IngressError("FEATURE_DISABLED", "handlers may not dial in; see docs/connect.md");
   }
   if (format.isWeb) throw new IngressError("NOT_SUPPORTED", "handlers dial in with gRPC itself");
-  // Otherwise a web page in a browser near a node could dial in and receive calls.
+  // Refuse browsers, which send `origin`. Otherwise a web page in a browser that can reach a node
+  // could dial in and receive calls.
   if (findHeader(headers, "origin") !== undefined) {
     throw new IngressError("UNAUTHENTICATED", "browsers may not dial in");
   }
@@ -56,7 +60,10 @@ export function dialInIdentityOf({ exchange }: IngressRequest): {
   throw invalidArgument(`'${name}' is no name: ${DIAL_IN_NAME_RULE}`);
 }
 
-/** Reads from the headers which piece of a response this request carries, and for which stream. */
+/**
+ * A handler process that dials in may send its response in numbered pieces, one request each. Reads
+ * the piece's number and its stream id from the headers.
+ */
 export function pieceInfoOf({ exchange }: IngressRequest): {
   readonly stream: string;
   readonly number: number;

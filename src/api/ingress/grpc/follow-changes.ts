@@ -13,9 +13,12 @@ import type { IngressRequest } from "../http/ingress-request.ts";
 import { ingressMessage } from "./ingress-message.ts";
 import { failureMessageOf } from "./outcome.ts";
 
-/** A quiet stream sends its cursor this often. */
+/** A change feed stream without new changes sends its cursor at this interval. */
 const QUIET_MS = 10_000;
-/** Most clients refuse messages above 4 MiB. */
+/**
+ * Default size limit for a value in a change. It is just under 4 MiB, because most gRPC clients
+ * refuse larger messages.
+ */
 const VALUE_BYTES_DEFAULT = 4 * 1024 * 1024 - 64 * 1024;
 const TYPES = { set: 1, clear: 2, "clear-all": 3, completed: 4 } as const;
 
@@ -31,7 +34,11 @@ interface FeedCall {
   readonly environment: RouteEnvironment;
 }
 
-/** @throws IngressError */
+/**
+ * Streams the change feed, from the cursor in the client's request.
+ *
+ * @throws IngressError
+ */
 export async function* followChanges(
   messages: AsyncIterator<Uint8Array>,
   call: FeedCall,
@@ -46,7 +53,8 @@ export async function* followChanges(
     const feed = await changeFeed?.();
     if (feed === undefined) throw new IngressError("CHANGE_FEED_OFF", "the change feed is off");
     await feed.settings();
-    // An ingress is often public, and the feed shows the state of every object.
+    // Serve the change feed without tokens only if its settings allow that: an ingress is often
+    // public, and the feed shows the state of every object.
     const isAllowed = (): boolean =>
       authorizer !== undefined || feed.document.settings?.isIngressOpen !== false;
     const readOptions = { cursor: cursor || "now", services, limits, signal };
@@ -86,8 +94,8 @@ async function recordReader<T>(
     operation: INGRESS_OPERATIONS.follow_changes,
     identity: identity ?? ({ name: "anyone", proof: "open", roles: [] } as const),
     address: request.exchange.connection.remoteAddress,
-    // Omit the details for anonymous readers, who could otherwise create unlimited entries by
-    // varying the names.
+    // Omit the cursor and service names for anonymous readers, who could otherwise create unlimited
+    // audit entries by varying them.
     ...(identity && printAuditFields(feedAuditFields(cursor, services))),
   };
   return await feedAudit.record(event, open, (outcome) => {

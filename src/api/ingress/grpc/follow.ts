@@ -84,7 +84,10 @@ class FollowMessages {
   readonly #partitions: PartitionClient;
   readonly #follower: ProgressFollower;
   #lastType: number | undefined;
-  /** A pending attach, for a result that the partition will not retain. */
+  /**
+   * A pending attach request for the invocation's result, used when the partition will not retain
+   * the result after completion.
+   */
   #result: Promise<InvocationResult | undefined> | undefined;
   isOver = false;
 
@@ -144,7 +147,11 @@ class FollowMessages {
     }
   }
 
-  /** @throws IngressError if the result is lost, or the invocation never existed */
+  /**
+   * Returns the result that the partition does not retain, from the pending attach request.
+   *
+   * @throws IngressError if the result is lost, or the invocation never existed
+   */
   async #unkeptResult(): Promise<InvocationResult> {
     const result = await this.#result;
     if (result !== undefined) return result;

@@ -33,8 +33,8 @@ const DOMAIN = "stet";
  */
 const TRAILERS_BYTES_MAX = 7_680;
 /**
- * Fixed overhead: the encoding around the details, plus the name and 32 bytes that clients count
- * for each trailer.
+ * Fixed overhead that counts toward the size limit of trailers: the protobuf encoding around the
+ * error details, plus the name and 32 bytes that clients count for each trailer.
  */
 const ENVELOPE_BYTES = 352;
 /** Overhead of a metadata entry, in addition to its key and value. */
@@ -98,7 +98,10 @@ export function refusalTrailers(
   return trailersOf(status, text, { reason: code, domain: DOMAIN, metadata }, headers);
 }
 
-/** Trailers of an invocation that failed, or that a limit has refused. */
+/**
+ * Returns the gRPC trailers for an invocation that failed, or that a flow-control limit has
+ * refused.
+ */
 export function failureTrailers(
   { invocationId, isRefused }: { invocationId: InvocationId; isRefused?: boolean | undefined },
   failure: Failure,

@@ -1,4 +1,7 @@
-/** The gRPC method `Ingest`: a producer streams records in, and receives their progress. */
+/**
+ * The gRPC method `Ingest`: a producer streams in records, each of which becomes a call, and
+ * receives progress reports.
+ */
 import { ByteReader, WireFormatError } from "#base/byte-reader";
 import { type RecordProgress, RecordStream } from "#runtime/calls/record-stream";
 import {

@@ -15,7 +15,7 @@ import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
 import { contentOf, type HandlerCall } from "./invoke-handler.ts";
 
-/** The request whose body has the records. */
+/** The ingestion request that streams in the records, and its route environment. */
 export interface RecordSource {
   readonly request: IngressRequest;
   readonly environment: RouteEnvironment;

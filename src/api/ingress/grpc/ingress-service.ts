@@ -144,7 +144,8 @@ async function completeAwakeable(method: MethodRequest): Promise<UnaryResponse> 
     throw invalidArgument(`bad awakeable id '${id}': ${parsed.error}`);
   }
   const result = outcomeOf(value, failure, "awakeable");
-  // The invocations that could wait for such an id have ended long ago.
+  // Nothing to complete: the invocations that could wait for an awakeable id in the legacy format
+  // have ended long ago.
   if (parsed.value.kind === "legacy") return EMPTY_OK_RESPONSE;
   const { invocationId, index: signal } = parsed.value;
   await requestPartition(

@@ -47,7 +47,11 @@ export async function invokeHandler(
   return admission?.enterCall(call.payload.length)?.then(submit) ?? submit();
 }
 
-/** @throws IngressError if the time of the call cannot be read */
+/**
+ * Builds the content of a call to submit to its partition from a gRPC request.
+ *
+ * @throws IngressError if the call's delay or start time is invalid
+ */
 export function contentOf(
   request: IngressRequest,
   call: HandlerCall,
@@ -73,8 +77,8 @@ export function contentOf(
     startMs: () => startMs,
     traceParent: findTraceParent(headers),
     clientAddress: request.exchange.connection.remoteAddress,
-    // Only calls are tied to the exchange. One exchange may carry many sends, and those are
-    // answered quickly.
+    // Only calls that wait for a result watch the HTTP request for a disconnect. One streaming
+    // request may carry many sends, and those are answered quickly.
     caller: mode === "call" ? request.exchange : undefined,
   };
 }

@@ -56,7 +56,8 @@ export function findServiceByGrpcName(
   grpcName: string,
 ): ServiceEntry | undefined {
   const exact = handlers.service(grpcName);
-  // Only a name with an underscore can also be the gRPC name of other services.
+  // Forbidden characters become underscores in gRPC names, so an exact match without an underscore
+  // cannot be ambiguous.
   if (exact !== undefined && !grpcName.includes("_")) return exact;
   const name = findName(handlers.serviceNames(), grpcName);
   return name === undefined ? undefined : handlers.service(name);

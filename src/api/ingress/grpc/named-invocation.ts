@@ -22,7 +22,11 @@ export type NamedInvocation = OptionalFields<{
 }>;
 export const invocationMessage = ingressMessage<NamedInvocation>("Invocation");
 
-/** @throws IngressError if the message identifies no invocation, or has an invalid id or scope */
+/**
+ * Returns the id of the invocation that a message identifies by id, workflow or idempotency key.
+ *
+ * @throws IngressError if the message identifies no invocation, or has an invalid id or scope
+ */
 export function idOf(named: NamedInvocation | undefined, request: IngressRequest): InvocationId {
   const id = named?.invocationId;
   if (id !== undefined) {
@@ -44,7 +48,11 @@ export function scopeOf(
   return scope ?? readCallMetadata(exchange.headers).scope;
 }
 
-/** @throws IngressError if the scope is not a valid name */
+/**
+ * Derives the invocation id from a workflow key or an idempotency key.
+ *
+ * @throws IngressError if the scope is not a valid name
+ */
 export function idOfSubject(subject: CallSubject): InvocationId {
   const problem = subject.scope === undefined ? undefined : findScopeNameProblem(subject.scope);
   if (problem === undefined) return invocationIdOf(subject);

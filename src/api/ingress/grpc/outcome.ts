@@ -82,7 +82,10 @@ export function outcomeOf(
   throw invalidArgument(`give the ${what} a value or a failure`);
 }
 
-/** Returns the form of a handler's result, or JSON if the handler is no longer registered. */
+/**
+ * Returns whether a handler's result is sent as JSON or as bytes. Defaults to JSON if the handler
+ * is no longer registered.
+ */
 export function formOf(
   { handlers }: RouteEnvironment,
   { service, handler }: { readonly service: string; readonly handler: string },

@@ -18,7 +18,7 @@ const BYTES_TYPE = "application/octet-stream";
 
 const bytesMessage = messageOf<{ value: Uint8Array }>("google.protobuf.BytesValue");
 
-/** The form in which a handler takes its input. */
+/** Returns whether a handler takes its input as JSON or as bytes. */
 export function inputFormOf({ resolved }: HandlerEntry): PayloadForm {
   const takesJson = resolved.inputRules.every(
     (rule) => rule.kind === "nothing" || matchesContentType(JSON_TYPE, rule.contentType),
@@ -35,13 +35,17 @@ export function inputTypeOf(entry: HandlerEntry): string {
   return BYTES_TYPE;
 }
 
-/** The form in which a handler gives its result. */
+/** Returns whether a handler's result is JSON or bytes. */
 export function outputFormOf({ resolved }: HandlerEntry): PayloadForm {
   const { contentType } = resolved.output;
   return contentType === undefined || matchesContentType(contentType, JSON_TYPE) ? "json" : "bytes";
 }
 
-/** @throws IngressError if the message is not in the given form */
+/**
+ * Converts a `google.protobuf.Value` or `BytesValue` message to a handler's input.
+ *
+ * @throws IngressError if the message is not of the type that `form` selects
+ */
 export function toPayload(received: Uint8Array, form: PayloadForm): Uint8Array {
   try {
     if (form === "bytes") return bytesMessage.decode(received).value ?? EMPTY_BODY;
@@ -52,7 +56,11 @@ export function toPayload(received: Uint8Array, form: PayloadForm): Uint8Array {
   }
 }
 
-/** @throws IngressError if the handler's result is not in the given form */
+/**
+ * Converts a handler's result to a `google.protobuf.Value` or `BytesValue` message.
+ *
+ * @throws IngressError if `form` is JSON but the result is not
+ */
 export function toMessage(payload: Uint8Array, form: PayloadForm): Uint8Array {
   if (form === "bytes") return bytesMessage.encode({ value: payload });
   try {

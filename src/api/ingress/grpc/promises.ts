@@ -86,7 +86,8 @@ export async function sendSignal(method: MethodRequest): Promise<UnaryResponse> 
   const invocationId = idOf(invocation, method.request);
   if (!name) throw invalidArgument("name the signal");
   const result = outcomeOf(value, failure, "signal");
-  // A handler would never see a signal that arrives before its journal has begun.
+  // Refuse the signal if the invocation has not started: its handler would never see a signal that
+  // arrives before the journal has begun.
   const progress = await readProgress(method.environment, invocationId);
   if (progress === undefined) throw unknownInvocation(invocationId);
   if (!progress.hasStarted) {

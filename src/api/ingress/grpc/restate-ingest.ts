@@ -23,7 +23,7 @@ export const RESTATE_INGEST_PATH = "/dev.restate.ingress.ingestion.v1.IngestionS
  * grants it.
  */
 const FIRST_WINDOW_BYTES = 98_304;
-/** Values of the protocol's error kind. */
+/** Values of the error kind enum in Restate's ingestion protocol. */
 const PROTOCOL_VIOLATION = 2;
 const TARGET_NOT_FOUND = 3;
 const BAD_REQUEST = 4;
@@ -135,7 +135,8 @@ class RecordReader {
     if (!Number.isSafeInteger(offset)) throw badRequest("an offset is 2^53 or more");
     if (offset <= this.#lastOffset) return violation("offset value violation");
     this.#lastOffset = offset;
-    // The record may be committed before `take` resolves.
+    // Note the size before submitting the record, because it may be committed before `take`
+    // resolves.
     this.#sizes.push({ offset, bytes: invocation.length });
     const refused = await this.#intake.take({ producer: this.#name, offset }, () =>
       callOf(read, this.#defaults, this.#source.environment),

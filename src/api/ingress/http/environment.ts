@@ -29,8 +29,9 @@ export interface DialInService {
   /** Returns the reason to refuse a process that dials in, or undefined if it is allowed. */
   findProblem(secret: string | undefined, connection: ConnectionInfo): string | undefined;
   /**
-   * Carries one request over a stream that the process opened. `answers` holds the parts of the
-   * response, and the result yields the parts of the request.
+   * Sends one of Stet's requests to a handler process, over a stream that the process opened. The
+   * directions are thus reversed: `answers` holds the incoming parts of the handler's response, and
+   * the result yields the parts of the request.
    */
   carry(
     info: {
@@ -41,7 +42,10 @@ export interface DialInService {
     answers: AsyncIterator<Uint8Array>,
     signal: AbortSignal,
   ): AsyncIterable<Uint8Array>;
-  /** Receives a piece of a response that the process sends in a separate request. */
+  /**
+   * Receives one numbered piece of a dialed-in handler's response, which the handler's process
+   * sends as a separate request.
+   */
   takePiece(
     info: { readonly stream: string; readonly number: number },
     parts: AsyncIterator<Uint8Array>,
@@ -51,7 +55,10 @@ export interface DialInService {
   readonly nodeId: number;
   /** Called once the ingress is listening, with the URL at which other machines reach it. */
   advertise(url: string): void;
-  /** Stops accepting processes. Waiting processes reconnect to other nodes. */
+  /**
+   * Stops accepting handler processes that dial in. Those that are waiting for work reconnect to
+   * other nodes.
+   */
   retire(): void;
 }
 
@@ -79,7 +86,10 @@ export interface RouteEnvironment {
    */
   readonly catchUp?: (() => Promise<boolean>) | undefined;
   readonly partitions: PartitionClient;
-  /** Answers the queries of `RecordGate`, without the restrictions of the token. */
+  /**
+   * Queries partition leaders for `RecordGate`, which checks ingested records before they become
+   * durable. The token's restrictions do not apply.
+   */
   readonly leaders: GatePartitions;
   /** Paces new calls. Without it, every call starts immediately. */
   readonly admission?: Admission | undefined;
@@ -108,7 +118,10 @@ export interface RouteEnvironment {
   readonly stopping: AbortSignal;
   /** Checks the token of each request. If it is undefined, anyone may call. */
   readonly authorizer: Authorizer | undefined;
-  /** Undefined on nodes that have no identity provider. */
+  /**
+   * Finds a token from the identity provider in an `authorization` header. Undefined on nodes
+   * without an identity provider.
+   */
   readonly findProviderToken?: FindProviderToken | undefined;
   /** The restrictions of the request's token. `partitions` enforces them. */
   readonly limits: TokenRestrictions | undefined;

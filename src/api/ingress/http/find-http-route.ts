@@ -26,7 +26,8 @@ export function findHttpRoute(segments: readonly string[], handlers?: HandlerCac
     case "openapi":
       throw notFound();
     case OBJECTS_SERVICE:
-      // An earlier version may have registered a service with this name.
+      // A user's service with this reserved name, which an earlier version of Stet allowed, takes
+      // precedence over the object list.
       return handlers?.service(OBJECTS_SERVICE) === undefined ? LIST_OBJECTS : SHORT_CALL;
     default:
       return SHORT_CALL;

@@ -78,7 +78,8 @@ export function readBoundedBody(
   const body = exchange.readBody(bytesMax);
   if (!(body instanceof Promise)) return body;
   return body.catch((error: unknown) => {
-    // If Content-Length was within `bytesMax`, the body exceeded the port's limit instead.
+    // A body with a Content-Length was already checked against `bytesMax`, so if it is too large,
+    // it exceeded the port's limit instead.
     const isOver = error instanceof BodyError && error.reason === "too-large";
     if (!isOver || exchange.contentLength !== undefined) return refuseBody(error);
     throw new IngressError("PAYLOAD_TOO_LARGE", problem);

@@ -14,7 +14,7 @@ export const LONG_PATH_SHAPES =
 /**
  * Parses `/{service}[/{key}]/{handler}[/send]`.
  *
- * @throws IngressError an unknown service is reported before a malformed path
+ * @throws IngressError if the service is unknown or, failing that, if the path is malformed
  */
 export function parseShortInvokePath(
   segments: readonly string[],

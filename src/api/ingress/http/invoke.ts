@@ -98,7 +98,10 @@ function ingressPathOf({ path, query }: IngressRequest): string {
   return query === undefined ? path : `${path}?${query}`;
 }
 
-/** The header wins over the query parameter even when it is empty. */
+/**
+ * Returns the flow-control limit key. The header wins over the query parameter, even if the header
+ * is empty.
+ */
 function limitKeyOf({ exchange, query }: IngressRequest): string | undefined {
   return (
     findAsciiHeader(exchange.headers, "x-restate-limit-key") ??

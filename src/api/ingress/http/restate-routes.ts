@@ -77,8 +77,8 @@ export function findRestateRoute(segments: readonly string[]): HttpRoute {
   if (found === undefined) throw notFound();
   if ("answer" in found) return found;
   const mode = segments.at(-1) as string;
-  // For any other last segment, the output route reports the error, along with its check of the
-  // path's shape.
+  // If the last segment is not attach, output or status, use the output route, whose validation of
+  // the path reports the error.
   return isResultMode(mode) ? found[mode] : found.output;
 }
 

@@ -53,7 +53,7 @@ export class AnswerStream implements PartSink {
 
   /**
    * Starts sending the head and the body. Skips the first `earlyBytes` of the head, which were
-   * already sent as probes.
+   * already sent to detect whether the client has disconnected.
    */
   start(
     write: WriteToConnection,

@@ -33,7 +33,10 @@ export interface ConnectionHost {
   readonly bodies: BodyLimits;
   readonly answers: ByteBudget;
   readonly date: DateHeader;
-  /** Returns the server's sweep count, which is the clock for all timeouts of a connection. */
+  /**
+   * Returns the number of timer ticks (sweeps) so far, which is the clock for all timeouts of a
+   * connection.
+   */
   readonly now: () => number;
   readonly onClosed: (connection: Http1Connection) => void;
 }
@@ -58,15 +61,18 @@ const UNREAD_BODY_BYTES_MAX = 65_536;
 /** Bodies up to this size are copied behind their head, which is cheaper than another write. */
 const COPY_BYTES_MAX = 16_384;
 /**
- * The waiting times, in sweeps, at which a client that may have disconnected is sent the next byte
- * of "HTTP/1.1 ".
+ * The waiting times, in timer ticks (sweeps), at which the next byte of "HTTP/1.1 " is sent early,
+ * to detect whether the client has disconnected.
  */
 const PROBE_SWEEPS = [0, 1, 2, 4, 16, 64, 256, 1_024, 2_048];
-/** After this many idle sweeps, a client has read its last response, so a reset does no harm. */
+/**
+ * After this many idle timer ticks (sweeps), a client is assumed to have read its last response, so
+ * a TCP reset does no harm.
+ */
 const READING_SWEEPS = 5;
 /**
- * The interval, in sweeps, at which we check with the operating system whether a probed client has
- * reset its connection.
+ * The interval, in timer ticks (sweeps), at which we check with the operating system whether a
+ * client has reset its connection after a probe byte.
  */
 const RESET_SWEEPS = 16;
 /** Methods whose pipelined requests may run side by side (RFC 9112, section 9.3.2). */
@@ -107,7 +113,9 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
   /** The client has closed its sending side. */
   #isHalfClosed = false;
   #probeCount = 0;
-  /** Bytes of the next response that were already sent as probes. */
+  /**
+   * Bytes of the next response that were sent early, to detect whether the client has disconnected.
+   */
   #earlyBytes = 0;
   #flushScheduled = false;
   #isParsing = false;
@@ -120,8 +128,8 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     this.#since = host.now();
     readDirectly(socket, (bytes) => this.receive(bytes));
     socket.on("end", () => this.#onEnd());
-    // The client may have closed its side while the node was starting. Parse its request before
-    // handling that.
+    // The client may have half-closed the socket while the node was starting. Defer handling that
+    // until its request is parsed.
     if (socket.readableEnded) queueMicrotask(() => this.#onEnd());
     socket.on("drain", () => this.#onDrain());
     socket.on("close", () => this.#onClose());
@@ -131,7 +139,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     return this.#host.connectionInfo;
   }
 
-  /** The sweep count at which the current wait began. */
+  /** The timer tick (sweep count) at which the connection began its current wait for the client. */
   get since(): number {
     return this.#since;
   }
@@ -175,8 +183,8 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
   drain(): void {
     if (this.#state === "lingering" || this.#state === "closed") return;
     if (this.#queue.length === 0 && this.#parser.isIdle) {
-      // Many clients notice the close only at their next request, so the node does not wait for
-      // them.
+      // Close a long-idle connection without waiting for the client's own close: many clients
+      // notice the close only at their next request.
       if (this.#host.now() - this.#since > READING_SWEEPS) this.#socket.destroySoon();
       else this.#linger();
       return;
@@ -190,7 +198,10 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     this.#socket.destroySoon();
   }
 
-  /** Answers all open requests with this response. */
+  /**
+   * Answers all pending requests with the given response, and takes no more requests. Used at
+   * shutdown.
+   */
   abandon(response: IngressResponse): void {
     this.#state = this.#state === "open" ? "last" : this.#state;
     for (const exchange of [...this.#queue]) exchange.respond(response);
@@ -223,7 +234,8 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     if (waitedSweeps < dueSweeps) return;
     this.#probeCount += 1;
     if (this.#stream !== undefined) {
-      // The probe is a leading zero for the size of the next chunk.
+      // In a chunked response, probe for a disconnect by sending a "0", which becomes a harmless
+      // leading zero of the next chunk size.
       if (!this.#stream.endsConnection) this.#write("0");
       return;
     }
@@ -293,8 +305,8 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
   /** True if closing the connection is better than reading the rest of the body. */
   #isRestTooLong({ head }: Http1Exchange): boolean {
     const remaining = this.#parser.bodyBytesRemaining;
-    // A client that was waiting for `100 Continue` may or may not send the body, and we cannot tell
-    // which.
+    // Close the connection: a client that was waiting for `100 Continue` may or may not send the
+    // body, and we cannot tell which.
     if (head.expectsContinue) return true;
     return remaining === undefined || remaining > UNREAD_BODY_BYTES_MAX;
   }

@@ -14,7 +14,10 @@ export interface Http1ServerOptions {
   readonly bodies: BodyLimits;
   readonly answers: ByteBudget;
   readonly clock: Clock;
-  /** Milliseconds between two sweeps. All timeouts are counted in sweeps. */
+  /**
+   * Milliseconds between two sweeps, which check the timeouts of all connections. All timeouts are
+   * counted in sweeps.
+   */
   readonly sweepIntervalMs?: number;
 }
 
@@ -36,8 +39,8 @@ const SWEEPS_MAX: Readonly<Record<WaitReason, number>> = {
   presence: Number.POSITIVE_INFINITY,
 };
 /**
- * The shorter timeout, in sweeps, for a client that stops reading while the budget for unread
- * responses is tight.
+ * The shorter timeout, in timer ticks (sweeps), for a client that stops reading while the memory
+ * budget for unread responses is running low.
  */
 const STALLED_SWEEPS_MAX = 10;
 

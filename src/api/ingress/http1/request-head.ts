@@ -114,7 +114,7 @@ function isClean(buffer: Buffer, start: number, end: number): boolean {
     if (byte >= SPACE) {
       if (byte === DELETE) return false;
     } else if (byte === CR) {
-      // The CRLF of the last line begins at `end`.
+      // The LF must come before `end`, because the last line's CRLF lies outside the checked range.
       i += 1;
       if (i >= end || buffer[i] !== LF) return false;
     } else if (byte !== TAB) {

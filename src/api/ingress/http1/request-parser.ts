@@ -68,8 +68,8 @@ export class RequestParser {
   #buffer: Buffer = EMPTY;
   #offset = 0;
   /**
-   * The size of the parser's own allocation, at whose start `#buffer` lies, or 0 if `#buffer` was
-   * passed in.
+   * The size of the allocation behind `#buffer` if the parser made it and may append to it, or 0 if
+   * `#buffer` is the caller's.
    */
   #capacity = 0;
   /**
@@ -167,7 +167,8 @@ export class RequestParser {
       this.#events.onError(error);
     }
     if (this.#offset < this.#buffer.length) return;
-    // An idle connection must not keep its last read, which shares memory with many others.
+    // Drop the fully parsed buffer: it is a view of memory shared with other reads, which an idle
+    // connection must not keep alive.
     this.#buffer = EMPTY;
     this.#offset = 0;
   }

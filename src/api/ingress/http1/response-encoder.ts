@@ -2,7 +2,9 @@ import { STATUS_CODES } from "node:http";
 import type { ByteWriter } from "#base/byte-writer";
 import type { IngressResponse } from "#platform/listener/server-exchange";
 
-/** The connection's inputs to a response head, apart from the route's status and headers. */
+/**
+ * The data that the connection adds to a response head, apart from the route's status and headers.
+ */
 export interface ResponseFraming {
   readonly minorVersion: 0 | 1;
   readonly method: string;

@@ -57,8 +57,8 @@ function slotOf(streamId: number): number {
 }
 
 /**
- * Returns the stream id as a slot stores it. Client ids are odd and have 31 bits, which leaves two
- * bits free.
+ * Packs a stream id into 32 bits with the low two bits free for how the stream ended. This fits
+ * because client ids are odd and have 31 bits.
  */
 function baseOf(streamId: number): number {
   return (streamId - 1) * 2;

@@ -57,22 +57,23 @@ import { UnwantedUploads } from "./unwanted-uploads.ts";
 const CONNECTION_WINDOW_BYTES = 8_388_608;
 const HEADER_LIST_BYTES_MAX = 65_536;
 /**
- * Unproductive frames allowed per second. It is high because many callers share a gateway's
- * connection, and all may cancel.
+ * Flood protection: frames per second that may do no useful work. It is high because many callers
+ * share a gateway's connection, and all may cancel.
  */
 const IDLE_FRAMES_MAX = 20_000;
 /**
- * Extra unproductive frames that a client is allowed for each response, and for each DATA frame.
+ * Flood protection: extra frames without useful work that a client may send for each response, and
+ * for each DATA frame.
  */
 const FRAMES_PER_ANSWER = 8;
 const FRAMES_PER_DATA_FRAME = 4;
 /**
- * Dummy path measurements. Our receive windows do not grow, since they are large enough even for
- * distant clients.
+ * Dummy network measurements (round-trip time) for receive window tuning. Our windows do not grow,
+ * since they are large enough even for distant clients.
  */
 const NO_PATH = { heardAtMs: 0, roundTripMs: 0 };
 const PING_BYTES = 8;
-/** After this idle time, a client has read its last response. */
+/** After this idle time, a client is assumed to have read its last response. */
 const READING_MS = 5_000;
 
 /** Timeouts for waits on the client, in milliseconds. */
@@ -83,7 +84,10 @@ export interface Http2Timeouts {
   readonly bodyMs: number;
   /** A stream is reset if the client reads none of its response for this long. */
   readonly drainMs: number;
-  /** Replaces `drainMs` while the budget for unread responses is tight. */
+  /**
+   * A shorter timeout that replaces `drainMs` while the memory budget for unread responses is
+   * running low.
+   */
   readonly stallMs: number;
 }
 
@@ -123,17 +127,23 @@ export class Http2Connection
   readonly #waiting = new WaitingSenders();
   #lastStreamId = 0;
   /**
-   * The first header block declares that we use no dynamic HPACK table, for clients that allow a
-   * smaller table than the default.
+   * True once a header block was sent. The first block declares that we use no dynamic HPACK table,
+   * for clients that allow a smaller table than the default.
    */
   #hasSentFields = false;
   /** Bytes that the client allows us to send, over all streams. */
   #sendWindow = DEFAULT_WINDOW_BYTES;
   #peerWindowBytes = DEFAULT_WINDOW_BYTES;
   #idleSinceMs: number;
-  /** True if the connection closes long after its last response, so that a reset does no harm. */
+  /**
+   * True if the connection closes so long after its last response that the client must have read
+   * it. A TCP reset then does no harm.
+   */
   #isAllRead = false;
-  /** Bytes sent as of the last sweep, and the time since which sending has made no progress. */
+  /**
+   * Bytes sent as of the last timeout check. `#stuckSinceMs` is the time since which sending has
+   * made no progress.
+   */
   #sentBytes = 0;
   #stuckSinceMs: number;
 
@@ -152,7 +162,8 @@ export class Http2Connection
     this.#parser = new FrameParser(this.#receiver, FRAME_PAYLOAD_BYTES_MAX);
     this.#writer = new SocketWriter(socket, this);
     socket.on("data", (bytes: Buffer) => this.receive(bytes));
-    // An HTTP/2 client that still reads does not shut down its sending side.
+    // Treat a half-close as a disconnect: an HTTP/2 client that still reads does not shut down its
+    // sending side.
     socket.on("end", () => socket.destroy());
     socket.on("close", () => this.#onSocketClosed());
     this.#greet();
@@ -244,7 +255,7 @@ export class Http2Connection
     this.#socket.destroySoon();
   }
 
-  /** Answers all open requests with this response. */
+  /** Answers all pending requests with the given response. Used at shutdown. */
   abandon(response: IngressResponse): void {
     for (const exchange of [...this.#streams.values()]) exchange.respond(response);
   }
@@ -558,11 +569,12 @@ export class Http2Connection
     if (this.#state === "closed") return;
     const isFault = http2Code !== HTTP2_ERROR.NO_ERROR;
     const idleMs = this.nowMs() - (this.idleSinceMs ?? Number.POSITIVE_INFINITY);
-    // Many clients notice the close only at their next request, so the node does not wait for them.
+    // Close a long-idle connection without waiting for the client's own close: many clients notice
+    // the close only at their next request.
     this.#isAllRead = !isFault && idleMs > READING_MS;
     this.#sendGoaway(http2Code);
     this.#finish();
-    // The last responses may still be on their way to a client that reads slowly.
+    // On a clean close, allow `drainMs` for the last responses to reach a client that reads slowly.
     this.#writer.finish(isFault ? undefined : this.#host.waits.drainMs);
   }
 

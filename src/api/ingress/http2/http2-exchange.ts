@@ -131,7 +131,8 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
   }
 
   /**
-   * Some clients send `Expect: 100-continue` before a large body, and wait a second for the reply.
+   * Sends `100 Continue` if the client expects it. Some clients request it before a large body, and
+   * wait a second for the reply.
    */
   #sendContinue(): void {
     if (this.#isRequestEnded || this.#receivedBytes > 0 || this.#isOver) return;
@@ -285,8 +286,8 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
   }
 
   /**
-   * Waits to send more: for the connection if the stream's window is open, otherwise for a
-   * WINDOW_UPDATE.
+   * Waits until more of the response can be sent. If the stream's window is open, it queues for the
+   * connection's window or socket. Otherwise it waits for a WINDOW_UPDATE.
    */
   #wait(): void {
     const restBytes = this.#waiting.length - this.#waitingOffset;

@@ -23,7 +23,9 @@ export interface ResponseFraming {
 export class ResponseFields {
   readonly #writer = new FieldWriter();
 
-  /** Returns a head; valid until the next call. */
+  /**
+   * Encodes a response's status and headers with HPACK. The buffer is valid until the next call.
+   */
   head(
     { status, headers }: { readonly status: number; readonly headers: readonly string[] },
     { date, bodyLength }: ResponseFraming,
@@ -42,7 +44,7 @@ export class ResponseFields {
     return this.#writer.bytes;
   }
 
-  /** Returns trailers; valid until the next call. */
+  /** Encodes trailers with HPACK. The buffer is valid until the next call. */
   trailers(headers: readonly string[]): Buffer {
     this.#writer.start();
     this.#writeAll(headers);

@@ -31,11 +31,11 @@ const REJECTED_CODE = 500;
 /** The allowed clock skew between the node that created a link and the partition's leader. */
 const SKEW_MS = 60_000;
 /**
- * Pauses between checks, 3 seconds in total, while a POST gives the handler time to wait on the
- * link again.
+ * Pauses between checks, 3 seconds in total, while a POST to a signed link waits for the handler to
+ * await that link again.
  */
 const PAUSES_MS = [100, 400, 1_000, 1_500];
-/** The identity of a link's holder in the audit log. No caller's token can have this name. */
+/** The audit log identity for requests made with a signed link. No API token can have this name. */
 const HOLDER = { name: "a signed link", proof: "token", roles: [] } as const;
 
 /** One request for a link whose token has been verified. */
@@ -118,8 +118,8 @@ async function requireGrant(request: IngressRequest, links: LinkServices): Promi
 }
 
 /**
- * Returns the link's target for the audit log. A short link has only its workflow's id, so the
- * partition supplies the names.
+ * Returns the name of a signed link's target for the audit log. A link may hold only its workflow's
+ * invocation id, in which case the partition supplies the workflow's name and key.
  */
 async function nameOfTarget({
   links,
@@ -146,7 +146,8 @@ async function inspect(
   if (grant.within !== undefined && grant.within !== (scope ?? "")) throw unknown();
   const lost = scope === undefined ? undefined : environment.problemOfScope?.(scope);
   if (lost !== undefined) throw new IngressError(lost.code, lost.message);
-  // A later invocation can have the same id, if it has the same workflow key or idempotency key.
+  // Refuse an invocation that was created after the link. A later invocation can reuse the id, if
+  // it has the same workflow key or idempotency key.
   if (state === "unknown" || createdAtMs > grant.madeAtMs + SKEW_MS) throw unknown();
   return linkStatus;
 }
@@ -188,8 +189,8 @@ async function complete(use: VerifiedLinkRequest): Promise<IngressResponse> {
 }
 
 /**
- * Inspects the link, and retries briefly if the handler is not waiting on it. A handler that sends
- * a reminder after a timeout waits again a moment later.
+ * Fetches a signed link's status, and retries briefly if the handler has stopped awaiting the link.
+ * A handler that times out and sends a reminder awaits it again a moment later.
  */
 async function inspectWithRetries(use: VerifiedLinkRequest, digest: string): Promise<LinkStatus> {
   const query = { madeAtMs: use.grant.madeAtMs, digest };

@@ -74,7 +74,10 @@ function buttonOf({ action, button }: LinkGrant): string {
   return button ?? (action === "resolve" ? "Confirm" : "Reject");
 }
 
-/** The holder of a link gets the message of a failure, without stack trace and metadata. */
+/**
+ * Builds the response to a signed result link. For a failure it shows the message, without stack
+ * trace and metadata.
+ */
 export function resultAnswer(
   result: InvocationResult,
   contentType: string | undefined,
@@ -83,7 +86,8 @@ export function resultAnswer(
   if (result.kind === "failure") {
     const { code } = result.failure;
     const message = hideSignedTokens(result.failure.message);
-    // A handler may choose any code, and some statuses would pass for success.
+    // A handler may choose any failure code. Map codes below 400 to 500, so that they do not look
+    // like success.
     const status = code >= 400 ? httpStatusOfFailure(code) : 500;
     if (wantsPage) return pageResponse(status, { heading: "This has failed", text: message });
     const source = "invocation";

@@ -19,13 +19,18 @@ const UNPACKERS = new Map([
  */
 const PACKING_BYTES_MAX = 1024;
 
-/** @throws IngressError as a rejection */
+/**
+ * Reads and decompresses the body of a request to a signed link.
+ *
+ * @throws IngressError as a rejection, if the body is too large or not in the link's format
+ */
 export async function readLinkBody(
   exchange: ServerExchange,
   { body, bytesMax = 0 }: LinkGrant,
 ): Promise<Uint8Array> {
   const content = await readUnpacked(exchange, bytesMax);
-  // A handler that cannot parse the value would fail in every attempt.
+  // Refuse invalid JSON here, because a handler that cannot parse the value would fail in every
+  // attempt.
   if (body === "json" && !(isUtf8(content) && isJson(Buffer.from(content).toString()))) {
     throw new IngressError("INVALID_ARGUMENT", "This link takes a body of JSON");
   }

@@ -100,12 +100,13 @@ export class StreamBatch {
     const { contentType, chunks, lead = EMPTY_BODY, isAtEnd } = this.page;
     if (isJsonStream(contentType)) return this.#parts();
     if (isBinaryStream(contentType)) return [Buffer.from(this.body.toString("base64"), "latin1")];
-    // Readers decode each event separately, so a split character is sent with the append that
-    // completes it.
+    // Clients decode each event separately, so hold back an incomplete UTF-8 character until the
+    // append that completes it.
     const text = Buffer.concat([lead, this.body]);
     const end = text.length - (isAtEnd ? 0 : this.#unfinishedAt(chunks.length).length);
     const lines = text.toString("latin1", 0, end).split(/\r\n|\r|\n/);
-    // Readers drop one space after the colon.
+    // Server-sent event clients drop one space after `data:`, so add a space to lines that begin
+    // with one.
     const kept = lines.map((line) => (line.startsWith(" ") ? ` ${line}` : line));
     return [Buffer.from(kept.join("\ndata:"), "latin1")];
   }

@@ -6,8 +6,8 @@ import { StreamBatch } from "./batch.ts";
 import type { StreamOptions } from "./stream-options.ts";
 
 /**
- * Identifies what a feed follows: one incarnation of a stream (`born` is the log index of its
- * creation), in one view.
+ * Identifies the stream that a feed tails: its address, its view (all or only committed messages),
+ * and `born`, the log index of its creation, which tells apart streams that reuse a name.
  */
 export interface FollowedStream extends Pick<StreamRead, "address" | "view"> {
   readonly born: number;
@@ -30,7 +30,10 @@ export interface FeedWaiter {
  * The size of a batch for a live reader, which is also the most that the reader can leave unread.
  */
 export const BATCH_BYTES = 32 * 1024;
-/** An isolated replica receives no appends, so after this wait the feed queries the leader. */
+/**
+ * Maximum time that the feed waits for an append on the local replica before it queries the leader.
+ * An isolated replica receives no appends.
+ */
 const WAIT_MS = 10_000;
 /**
  * The pause after a batch, per reader. A socket write costs 20 µs, so one stream uses at most 0.4
@@ -110,7 +113,8 @@ export class StreamFeed {
 
   #nextRead(from: StreamOffset): StreamRead {
     const { address, view, born, ttlMs = Number.POSITIVE_INFINITY } = this.#followed;
-    // Each read extends a TTL, so a stream does not expire under its readers.
+    // Each read renews the stream's TTL. Wait at most half the TTL, so that the stream does not
+    // expire while it has readers.
     const waitMs = Math.min(WAIT_MS, Math.max(100, Math.ceil(ttlMs / 2)));
     return { address, from, view, bytesMax: BATCH_BYTES, waitMs, born };
   }

@@ -29,7 +29,10 @@ export class PageReads {
     this.#service = service;
   }
 
-  /** Rejects with `IngressError` if the stream refuses, and as `StreamService` does. */
+  /**
+   * Reads a page, or queues the read if its partition has too many running. Rejects with
+   * `IngressError` if the read is refused, or with the errors of `StreamService`.
+   */
   read(read: PageRead): Promise<StreamBatch> {
     const partitionId = this.#service.partitionOf(read.address);
     const queue = this.#queues.get(partitionId) ?? { running: 0, waiting: new Map() };

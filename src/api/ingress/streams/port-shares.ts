@@ -17,15 +17,18 @@ export interface PortCapacity {
  */
 const CONNECTIONS_SHARE = 0.95;
 /**
- * The share of the budget that counted unread bytes may use. Uncounted pages can fill another half
- * before the budget is tight.
+ * The share of the port's memory budget for unread responses that tracked stream responses may use.
+ * Untracked pages can fill another half before the budget runs low.
  */
 const UNREAD_SHARE = 0.25;
 
 /** Keeps the readers of one port from taking all its connections and all its buffers. */
 export class PortShares {
   readonly #capacity: PortCapacity;
-  /** Each connection is charged to the owner of its first reader. */
+  /**
+   * Connections with stream readers, for fair sharing. Each counts against the tenant and token of
+   * its first reader.
+   */
   readonly #connections = new FairShares<ConnectionInfo>();
   readonly #readers = new Map<ConnectionInfo, Set<StreamReader>>();
   readonly #unread = new FairShares<() => void>();
@@ -34,16 +37,19 @@ export class PortShares {
     this.#capacity = capacity;
   }
 
-  /** While this is true, every response with a body must be counted with `holdUnread`. */
+  /**
+   * True while the port's memory budget for unread responses is running low. Every response with a
+   * body must then be counted with `holdUnread`.
+   */
   get isTight(): boolean {
     return this.#capacity.answers.isTight;
   }
 
   /**
-   * Ensures that a connection may have readers. At the limit, ends the readers of another
-   * connection.
+   * Admits a connection for stream readers. If the port is at its connection limit, evicts the
+   * readers of another connection.
    *
-   * @throws IngressError if the port is full and the owner already has its share
+   * @throws IngressError if the port is full and the client already has its fair share
    */
   admitConnection(connection: ConnectionInfo, owner: ShareOwner): void {
     const countMax = Math.max(1, Math.floor(this.#capacity.connectionsMax * CONNECTIONS_SHARE));

@@ -19,7 +19,11 @@ export interface ReadQuery extends Pick<StreamRead, "address" | "from" | "view">
 
 const CURSOR_MS = 20_000;
 
-/** @throws IngressError */
+/**
+ * Parses the offset, live mode, view and cursor of a request that reads a stream.
+ *
+ * @throws IngressError if a parameter is invalid
+ */
 export function readQuery({
   exchange,
   target: { address, query },
@@ -35,7 +39,8 @@ export function readQuery({
   const lastId = (live === "sse" && findHeader(exchange.headers, "last-event-id")) || undefined;
   const offset = lastId ?? findParameter(query, "offset") ?? (live ? undefined : "-1");
   if (offset === undefined) throw invalidArgument('a live read needs an "offset"; the start is -1');
-  // Web pages also pass the id of their last event as the offset.
+  // Web pages may pass their last event id as `offset` too, so strip the suffix that marks a closed
+  // stream in either case.
   const isMarked = offset.endsWith(CLOSED_MARK);
   const bare = isMarked ? offset.slice(0, -CLOSED_MARK.length) : offset;
   const from = offset === "-1" ? "start" : offset === "now" ? offset : parseOffset(bare);

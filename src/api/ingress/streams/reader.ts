@@ -18,7 +18,10 @@ export interface ReaderHost {
   leave(reader: StreamReader, followed: FollowedStream | undefined): void;
 }
 
-/** The client behind a reader: its owner, port and connection. */
+/**
+ * The client of a stream reader: the tenant and token that it counts against, its port and its
+ * connection.
+ */
 export interface ReaderClient {
   readonly owner: ShareOwner;
   readonly port: PortShares;
@@ -110,7 +113,8 @@ export class StreamReader implements FeedWaiter {
       return;
     }
     this.offset = batch.page.next;
-    // Stay on the feed even if it is behind the stream: it is then the cheaper way to catch up.
+    // Once up to date, keep using the shared feed even if the feed lags behind the stream. That is
+    // cheaper than reading from the store.
     this.#isUpToDate ||= batch.page.isUpToDate;
     this.#settle()?.resolve(batch);
   }
@@ -145,7 +149,7 @@ export class StreamReader implements FeedWaiter {
     return promise.finally(release);
   }
 
-  /** Idempotent. */
+  /** Ends the reader and removes it from its feed. Idempotent. */
   end(): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
@@ -170,7 +174,8 @@ export class StreamReader implements FeedWaiter {
       (batch) => {
         const { from, next, isAtEnd, isUpToDate } = batch.page;
         if (next.position > from.position || isAtEnd) return this.take(batch);
-        // A new leader has not yet applied the appends that the feed has seen.
+        // The page is empty, for example because a new leader has not yet applied the appends that
+        // the feed has seen. Retry later.
         this.#isUpToDate = isUpToDate;
         return this.#fetchLater();
       },

@@ -53,7 +53,7 @@ export class StreamReaders implements ReaderHost {
     this.#shares.add(reader, owner);
     port.add(reader);
     metrics.onReaders(1);
-    // The node is stopping, but the reader still gets its first page.
+    // If the node is stopping, end the reader at once. It still gets its first page.
     if (this.#isClosed) reader.end();
     return reader;
   }

@@ -1,17 +1,26 @@
 /**
- * The owner to which a reader's resources are charged. A tenant cannot enlarge its share with more
- * tokens or streams.
+ * The tenant and token to which a stream reader's resources are charged for fair sharing. A tenant
+ * cannot enlarge its share with more tokens or streams.
  */
 export interface ShareOwner {
-  /** A scope, or the token of a caller that is not limited to one. */
+  /**
+   * The tenant: a scope or, for a caller whose token is not restricted to a single scope, that
+   * token.
+   */
   readonly tenant: string;
-  /** The stream or prefix of a signed token, or the name of a caller's token. */
+  /**
+   * The token holder within the tenant: the stream name or prefix that a signed token grants, or
+   * the name of an API token.
+   */
   readonly holder: string;
 }
 
 interface Holder<Item> {
   total: number;
-  /** The amount of each item, oldest item first. */
+  /**
+   * The amount of the resource that each item (such as a reader or connection) uses, oldest item
+   * first.
+   */
   readonly amounts: Map<Item, number>;
 }
 
@@ -34,7 +43,7 @@ export class FairShares<Item> {
     return this.#total;
   }
 
-  /** The item must not be counted yet. */
+  /** Charges an item to its owner. The item must not be counted yet. */
   add(item: Item, owner: ShareOwner, amount = 1): void {
     const tenant = this.#tenants.get(owner.tenant) ?? { total: 0, holders: new Map() };
     const holder = tenant.holders.get(owner.holder) ?? { total: 0, amounts: new Map() };
@@ -45,7 +54,7 @@ export class FairShares<Item> {
     this.#count(tenant, holder, amount);
   }
 
-  /** Idempotent. */
+  /** Stops charging an item to its owner. Idempotent. */
   remove(item: Item): void {
     const owner = this.#owners.get(item);
     if (owner === undefined) return;
@@ -58,7 +67,10 @@ export class FairShares<Item> {
     if (tenant.holders.size === 0) this.#tenants.delete(owner.tenant);
   }
 
-  /** The oldest item of the largest holder of the largest tenant. */
+  /**
+   * Returns the oldest item of the biggest consumer: the token holder that uses most, within the
+   * tenant that uses most.
+   */
   findLargest(): Item | undefined {
     return oldestOf(largestOf(largestOf(this.#tenants)?.holders));
   }

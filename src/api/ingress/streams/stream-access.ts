@@ -57,7 +57,11 @@ export class StreamAccess {
     this.#environment = environment;
   }
 
-  /** @throws IngressError also as a rejection */
+  /**
+   * Authorizes a stream request by its signed token or API token, and then runs `answer`.
+   *
+   * @throws IngressError also as a rejection
+   */
   admit(streamRequest: ParsedStreamRequest, answer: Answer): RouteAnswer {
     const token = findSignedToken(streamRequest);
     if (token === undefined) {
@@ -147,8 +151,9 @@ export class StreamAccess {
 }
 
 /**
- * Returns the owner to which a reader is charged. All signed tokens for one stream or prefix count
- * as one holder, since handlers can sign any number of them.
+ * Returns the tenant and token holder to which a stream reader is charged for fair sharing. All
+ * signed tokens for one stream or prefix count as one holder, since handlers can sign any number of
+ * them.
  */
 export function shareOwnerOf(
   { address }: StreamTarget,

@@ -23,7 +23,10 @@ export interface StreamOptions {
 export interface StreamMetrics {
   onAppended(bytes: number): void;
   onRefused(code: ErrorCode): void;
-  /** `onReaders` and `onFeeds` are called with 1 or -1. */
+  /**
+   * Called with 1 when a stream reader opens, and with -1 when it ends. `onFeeds` does the same for
+   * feeds.
+   */
   onReaders(change: number): void;
   onFeeds(change: number): void;
 }

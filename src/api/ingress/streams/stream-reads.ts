@@ -19,7 +19,10 @@ import type { StreamReader } from "./reader.ts";
 import type { StreamReaders } from "./readers.ts";
 import { type ParsedStreamRequest, type StreamCredentials, shareOwnerOf } from "./stream-access.ts";
 
-/** A page that is not sent as events ends with the append that reaches this size. */
+/**
+ * Target size of a page in a plain (not server-sent events) response. The page ends with the append
+ * that reaches this size.
+ */
 const PAGE_BYTES = 1024 * 1024;
 /** The interval of keep-alive comments. Proxies close a response that is silent for too long. */
 const COMMENT_MS = 15_000;
@@ -228,7 +231,8 @@ class Events implements AsyncIterableIterator<Uint8Array> {
       this.#isOver = batch.page.isAtEnd;
       return this.#part(batch.events(nextCursor(clock.nowMs())));
     } catch (error) {
-      // The client connects again, and then gets the refusal with its status.
+      // End the event stream normally on an error. The client reconnects, and then gets the error
+      // with its HTTP status.
       if (error instanceof IngressError || error instanceof ServerError) return DONE;
       throw error;
     }

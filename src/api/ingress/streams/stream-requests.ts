@@ -29,7 +29,10 @@ const OPERATIONS: ReadonlyMap<string, Operation> = new Map([
   ["DELETE", STREAM_OPERATIONS.delete],
 ]);
 
-/** Users choose the content type of a stream, so a browser must never run what it gets here. */
+/**
+ * Security headers that keep browsers from running a stream's content, since users choose its
+ * content type.
+ */
 const PROTECTION = [
   ...["x-content-type-options", "nosniff"],
   ...["content-security-policy", "sandbox; default-src 'none'"],
@@ -37,8 +40,9 @@ const PROTECTION = [
 ];
 
 /**
- * The response to `HEAD` with a draft's token. Clients request the content type before they append,
- * and a draft may see nothing else.
+ * The response to `HEAD` with a token that only allows appending to a draft (a step's uncommitted
+ * writes). Clients request the content type before they append, and this token may see nothing
+ * else.
  */
 const DRAFT_HEAD: IngressResponse = {
   status: 200,
@@ -64,7 +68,7 @@ export class StreamRequests {
     this.#writes = new StreamWrites(options);
   }
 
-  /** Never rejects. */
+  /** Authorizes and answers one stream request. Never rejects. */
   async handle(exchange: ServerExchange, port: PortShares): Promise<void> {
     let request: ParsedStreamRequest | undefined;
     let response: RouteResponse;
@@ -114,12 +118,16 @@ export class StreamRequests {
     else this.#logger.error("Request failed inside the ingress", { ...logFields, error });
     this.#options.metrics.onRefused(code);
     const response = ingressErrorResponse(refusal);
-    // Caches may store a 404 or a 410 by default.
+    // Forbid caching of errors, since caches may store a 404 or a 410 by default.
     return { ...response, headers: [...response.headers, "cache-control", "no-store"] };
   }
 }
 
-/** @throws IngressError */
+/**
+ * Determines the operation and the target stream of a request.
+ *
+ * @throws IngressError if the method or the path is invalid
+ */
 function parseStreamRequest(exchange: ServerExchange, port: PortShares): ParsedStreamRequest {
   const operation = OPERATIONS.get(exchange.method);
   if (operation === undefined) throw methodNotAllowed([...OPERATIONS.keys()].join(","));

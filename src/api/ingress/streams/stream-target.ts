@@ -15,7 +15,11 @@ export interface StreamTarget {
 const RESERVED = /(?:^|\/)__ds(?:\/|$)/;
 const NOT_ASCII = /[^\0-\x7f]/g;
 
-/** @throws IngressError */
+/**
+ * Splits a request target into path, stream address and query.
+ *
+ * @throws IngressError if the stream's name is invalid or reserved
+ */
 export function parseStreamTarget(target: string): StreamTarget {
   const mark = target.indexOf("?");
   const path = mark < 0 ? target : target.slice(0, mark);
@@ -50,13 +54,17 @@ export function findParameter(query: string, name: string): string | undefined {
       continue;
     }
     if (found !== undefined) throw invalidArgument(`the query has "${name}" more than once`);
-    // No valid value has a character that needs an escape.
+    // Do not percent-decode: no valid value has a character that needs an escape.
     found = pair.slice(name.length + 1);
   }
   return found;
 }
 
-/** @param text one character for each byte */
+/**
+ * Percent-decodes a stream's name as UTF-8.
+ *
+ * @param text one character for each byte
+ */
 function decodeName(text: string): string {
   const escaped = text.replace(NOT_ASCII, (byte) => `%${byte.charCodeAt(0).toString(16)}`);
   try {

@@ -34,8 +34,9 @@ import {
 
 const HOST = /^[\w.:[\]-]{1,260}$/;
 /**
- * A producer that claims epochs automatically retries every 403 with the next epoch, forever. No
- * epoch follows this maximum, so its retry gets a 400 and it stops.
+ * The header that reports the highest possible epoch to a producer whose writer has ended. Some
+ * producers retry every 403 with the next epoch, forever. No epoch follows this one, so the retry
+ * gets a 400 and stops.
  */
 const LAST_EPOCH = ["producer-epoch", `${Number.MAX_SAFE_INTEGER}`];
 
@@ -96,7 +97,10 @@ export class StreamWrites {
     return { status, headers: answer, body: EMPTY_BODY };
   }
 
-  /** Begins a draft, and answers with its id and its path. */
+  /**
+   * Begins a draft (the uncommitted writes of one run of a step), and responds with its id and the
+   * path to append to.
+   */
   async begin(request: ParsedStreamRequest, writer: string): Promise<IngressResponse> {
     const { address } = request.target;
     const { draft = "" } = await this.#write(request, { kind: "begin", writer });

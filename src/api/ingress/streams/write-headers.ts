@@ -18,7 +18,7 @@ const CONTENT_TYPE = /^[\w!#$%&'*+.^`|~-]+\/[\w!#$%&'*+.^`|~-]+[ \t]*(?:;[\t\x20
 const WHOLE_NUMBER = /^(?:0|[1-9]\d*)$/;
 const FORK_HEADERS = ["stream-forked-from", "stream-fork-offset", "stream-fork-sub-offset"];
 
-// @throws IngressError for an invalid header, as do the other functions in this file
+// The functions in this file throw `IngressError` for an invalid header.
 
 export function readContentType(headers: Headers): string | undefined {
   const type = findHeader(headers, "content-type");

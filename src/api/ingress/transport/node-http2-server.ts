@@ -61,7 +61,10 @@ export interface Http2Timeouts {
   readonly bodyMs: number;
   /** A stream is reset if the client reads none of its response for this long. */
   readonly drainMs: number;
-  /** Replaces `drainMs` while the budget for unread responses is tight. */
+  /**
+   * A shorter timeout that replaces `drainMs` while the memory budget for unread responses is
+   * running low.
+   */
   readonly stallMs: number;
 }
 
@@ -190,7 +193,7 @@ class Http2Exchange implements ServerExchange {
     this.#sendContinue();
     const collector = new BodyCollector(this.#bodies);
     stream.on("data", (chunk: Buffer) => collector.add(chunk));
-    // An aborted body also emits `end`, after this event.
+    // Node also emits `end` for an aborted body, after `aborted`, so mark the body as failed first.
     stream.on("aborted", () => collector.fail("aborted"));
     stream.on("end", () => {
       stream.setTimeout(0);
@@ -219,7 +222,7 @@ class Http2Exchange implements ServerExchange {
 
   async *#parts(): AsyncGenerator<Uint8Array> {
     try {
-      // Leaving early must not reset the stream before it is answered.
+      // Leaving the loop early must not reset the HTTP/2 stream before the response is sent.
       for await (const part of this.#stream.iterator({ destroyOnReturn: false })) yield part;
     } catch {
       throw new BodyError("aborted");
@@ -334,7 +337,7 @@ class Http2Exchange implements ServerExchange {
       onRead() {
         stalledMs = 0;
       },
-      // Node removes the listener only if it is passed here.
+      // Node removes the timeout listener only if it is passed to `setTimeout(0, …)`.
       stop: () => stream.setTimeout(0, onSilence),
     };
   }
@@ -345,7 +348,10 @@ class Http2Exchange implements ServerExchange {
   }
 }
 
-/** `node:http2` refuses statuses from 600 on; the body still has the code. */
+/**
+ * Maps statuses from 600 on to 500, because `node:http2` refuses them. The body still has the
+ * original code.
+ */
 function sendableStatus(status: number): number {
   return status < STATUS_END ? status : 500;
 }

@@ -27,7 +27,7 @@ export function translateCall(
       const [subject, ...indexes] = parameters.map((parameter) => parameter.print(style));
       return `${subject}[${indexes.join(":")}]`;
     }
-    // If a function is called by an alias, its arguments are printed in full.
+    // If the call uses an alias of the function, print its arguments in the `full` style.
     const inner = name === call.name ? style : "full";
     const list = parameters.map((parameter) => parameter.print(inner));
     const separator = style === "full" ? ", " : ",";
@@ -59,8 +59,8 @@ export function translateCall(
 }
 
 /**
- * Returns a lower bound on the size of a value whose length is a constant, as in `repeat` or
- * `range`, and otherwise 0.
+ * Returns a lower bound on the bytes that a call such as `repeat` or `range` produces from constant
+ * arguments. Returns 0 for other calls.
  */
 function bytesMadeBy(name: string, parameters: readonly TypedExpression[]): number {
   const [first = 0, count = 0, step = 1] = parameters.map(({ isNumber, sql }) =>
@@ -135,7 +135,10 @@ class CallClauses {
     return [order.value];
   }
 
-  /** Adds the clauses to the call that is marked with `@` in the template. */
+  /**
+   * Adds the call's clauses, such as DISTINCT, ORDER BY and OVER, to the function call that is
+   * marked with `@` in a SQL template.
+   */
   apply(template: string): string {
     const start = template.indexOf("@");
     if (start < 0) return template;

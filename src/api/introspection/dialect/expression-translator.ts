@@ -192,8 +192,8 @@ function translateIn({ operand, values, isNegated }: InList, scope: NameScope): 
     return `${subject.print(style)} ${words} ${style === "name" ? list : `([${list}])`}`;
   };
   const pairs = items.map((item) => alignForComparison(subject, item, "IN"));
-  // If the values need different conversions of the operand, convert all of them to one common
-  // type.
+  // If the items of the IN list need different casts of the left operand, cast the operand and all
+  // items to one common type.
   const isSame = pairs.every(([left]) => left === pairs[0]?.[0]);
   const [left, list] = isSame ? [pairs[0]?.[0] ?? subject.sql, pairs.map(([, x]) => x)] : unified();
   return truth(`(${left} ${words} (${list.join(", ")}))`, print);
@@ -217,7 +217,8 @@ function translateInQuery(expression: InQuery, scope: NameScope): TypedExpressio
     print: () => column.name,
     isExact: true,
   };
-  // This call only throws the right error if the types cannot be compared.
+  // Called only as a type check: it throws if the operand cannot be compared with the subquery's
+  // column.
   alignForComparison(operand, item, "IN");
   return truth(`(${operand.sql} ${operator} (${sql}))`, (s) => `${operand.print(s)} ${operator}`);
 }

@@ -18,7 +18,10 @@ import { quoteName } from "./typed.ts";
 export interface TranslatedTables {
   readonly sql: string;
   readonly columns: readonly ScopeColumn[];
-  /** Set only if the clause is a single stored table. */
+  /**
+   * The columns and rows to read from the table. Set only if the FROM clause is a single stored
+   * table.
+   */
   readonly reading?: TableReads | undefined;
 }
 

@@ -189,8 +189,8 @@ function difference(left: TypedExpression, right: TypedExpression): Value | unde
     value.type.engine === type.engine ? exactSql(value) : exactSql(convert(value, type)),
   );
   const unit = isSame ? (left.type.unit ?? "ns") : "ns";
-  // Subtract microseconds: the engine's own subtraction yields days, which would be printed as
-  // days.
+  // Subtract the timestamps as microseconds. DuckDB's own subtraction yields an interval with days,
+  // which would be printed as days.
   const micros = `(epoch_us(${leftSql}) - epoch_us(${rightSql}))`;
   return { sql: `to_microseconds(${micros})`, type: duration(unit), isExact: true };
 }
@@ -289,8 +289,9 @@ export function matchPattern(
 }
 
 /**
- * Converts a LIKE pattern into a regular expression, which runs in linear time, if the engine would
- * backtrack on it: each further `%` multiplies that work. Otherwise returns undefined.
+ * Converts a LIKE pattern into a regular expression, which matches in linear time. Returns
+ * undefined if DuckDB can match the pattern without costly backtracking, which multiplies with each
+ * `%`.
  */
 function regularOf(pattern: string, operator: "LIKE" | "ILIKE"): string | undefined {
   const isSimple = operator === "LIKE" && !/[_\\]/.test(pattern);

@@ -17,7 +17,10 @@ export interface ScopeColumn {
   readonly isWithheld?: boolean | undefined;
   /** True for the right column of a USING or NATURAL pair, which only a qualified name finds. */
   readonly isHidden?: boolean;
-  /** True if the unqualified name prefers another column of the same name. */
+  /**
+   * True if an ambiguous unqualified name resolves to another table's column of the same name,
+   * instead of this column.
+   */
   readonly yields?: boolean | undefined;
 }
 
@@ -129,8 +132,8 @@ export class NameScope {
   }
 
   /**
-   * Resolves a name for a subquery. Returns undefined if it is unknown, so that the error lists the
-   * subquery's columns.
+   * Resolves a name that a subquery takes from its enclosing queries. Returns undefined for an
+   * unknown name, so that the subquery reports the error with its own columns.
    */
   resolveInner(names: readonly string[]): TypedExpression | undefined {
     return this.#find(names) ?? this.#outer?.resolveInner(names);

@@ -47,8 +47,8 @@ export function translateSelect(
   );
   const isTop = outer === undefined;
   const list = outputs.map(({ value, engineName }) => {
-    // A top-level number needs no cast: its type in the result does not depend on its type in the
-    // engine.
+    // A number literal in the outermost select list needs no cast: the type that the client sees
+    // does not depend on its type in DuckDB.
     const sql = isTop && value.isNumber === true ? value.sql : exactSql(value);
     return `${sql} AS ${quoteName(engineName)}`;
   });

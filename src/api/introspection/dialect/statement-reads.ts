@@ -86,7 +86,7 @@ function ownColumn(expression: Expression | undefined, scope: NameScope): ScopeC
   return expression?.kind === "column" ? scope.ownColumn(expression.names) : undefined;
 }
 
-/** The column of `column = value` or `column IN (value, …)`, and the values. */
+/** Splits `column = value` or `column IN (value, …)` into the column and the values. */
 function comparisonOf(
   condition: Expression,
 ): readonly [column: Expression | undefined, values: readonly Expression[]] {
@@ -121,7 +121,10 @@ export function isPlainSelect(select: Select): boolean {
 
 const ROW_WISE = new Set(["column", "number", "text"]);
 
-/** The number of rows after which `SELECT … FROM t LIMIT n` has all that it needs. */
+/**
+ * Returns how many rows a plain `SELECT … FROM t LIMIT n` has to scan: LIMIT plus OFFSET. Returns
+ * undefined for any other query.
+ */
 export function rowsNeeded(select: Select, query: Query): number | undefined {
   const { orderBy, limit, offset } = query;
   const isRowWise = select.items.every(

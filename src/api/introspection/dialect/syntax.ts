@@ -3,7 +3,7 @@
 export type Expression =
   | { readonly kind: "number"; readonly text: string }
   | { readonly kind: "text"; readonly value: string }
-  /** The value is in hexadecimal. */
+  /** A binary literal, whose value is in hexadecimal. */
   | { readonly kind: "bytes"; readonly value: string }
   | { readonly kind: "boolean"; readonly value: boolean }
   | { readonly kind: "null" }
@@ -167,7 +167,7 @@ export type QueryBody =
       readonly right: QueryBody;
     };
 
-/** SELECT, from its first word to QUALIFY. */
+/** The syntax tree of a SELECT, without the query's WITH, ORDER BY, LIMIT and OFFSET. */
 export interface Select {
   readonly kind: "select";
   /**

@@ -47,8 +47,8 @@ export function translateStatement(
   };
   const query = parseQuery(sql);
   const { sql: translated, columns } = translateQuery(query, context);
-  // Refuse instead of returning only nulls, which clients would mistake for the data, and on which
-  // some fail.
+  // Refuse a query if the caller may see none of its columns. Clients would mistake rows of only
+  // nulls for the data, and some would fail on them.
   if (columns.every(({ isWithheld }) => isWithheld === true)) {
     const text = "This asks only for payloads, which need a token with the role operator or admin";
     throw new QueryError("ROLE_INSUFFICIENT", text);

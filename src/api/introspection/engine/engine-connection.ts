@@ -19,7 +19,10 @@ export class EngineConnection {
   #signal: AbortSignal | undefined;
   readonly #pause: () => Promise<unknown> | undefined;
 
-  /** @param pause returns a promise that must settle before a statement starts, if there is any */
+  /**
+   * @param pause called before each statement; if it returns a promise, the statement waits for
+   *   that promise
+   */
   constructor(connection: DuckDBConnection, pause: () => Promise<unknown> | undefined) {
     this.#connection = connection;
     this.#pause = pause;
@@ -51,7 +54,8 @@ export class EngineConnection {
   async fetch(result: DuckDBResult): Promise<DuckDBDataChunk | undefined> {
     const chunk = await result.fetchChunk();
     if (chunk !== null && chunk.rowCount > 0) return chunk;
-    // The binding reports a failure as the end of the rows, and has no way to read its message.
+    // DuckDB's Node binding reports a failed query as the end of the rows, and gives no access to
+    // the error message.
     if (result.returnType !== ResultReturnType.INVALID) return undefined;
     throw new Error("The query failed after its first rows; add ORDER BY to see why");
   }

@@ -37,7 +37,8 @@ export class QueryEngine {
     const instance = await DuckDBInstance.create(":memory:", {
       threads: "1",
       memory_limit: `${settings.memoryBytesMax}B`,
-      // Memory that a query has freed would otherwise count against the next one.
+      // Return freed memory in the background. Otherwise memory that one query has freed would
+      // count against the next query.
       allocator_background_threads: "true",
       // The SQL index triggers checkpoints itself, since each checkpoint compresses the newest rows
       // again.
@@ -75,7 +76,8 @@ export class QueryEngine {
   async #lowerLimit(bytesMax: number): Promise<void> {
     const connection = await this.#instance.connect();
     try {
-      // This fails if more than `bytesMax` has to stay in memory, but it still frees the rest.
+      // Lowering the limit fails if more than `bytesMax` has to stay in memory, but DuckDB still
+      // frees the rest.
       await connection.run(`SET memory_limit = '${bytesMax}B'`).catch(() => undefined);
       await connection.run(`SET memory_limit = '${this.#memoryBytesMax}B'`);
     } finally {
@@ -104,7 +106,8 @@ function lockdown({ spillFolder, databasePaths }: EngineSettings): readonly stri
     ...(spillFolder === undefined ? [] : [`SET max_temp_directory_size = '${SPILL_BYTES_MAX}B'`]),
     `SET allowed_paths = [${allowed.join(", ")}]`,
     "SET enable_external_access = false",
-    // `trim` needs these settings. Users can only run queries, so they cannot change them.
+    // The memory limit stays changeable, because `trim` lowers it. Users can only run queries, so
+    // they cannot change it.
     "SET allowed_configs = ['memory_limit', 'max_memory']",
     "SET lock_configuration = true",
   ];

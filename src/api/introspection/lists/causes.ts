@@ -10,15 +10,21 @@ import { MINUTE_MS, sumByBucket, type TimeBuckets } from "./timeline.ts";
 const CAUSES_MAX = 200;
 const IDS_MAX = 3;
 const DAY_MS = 24 * 3_600_000;
-/** A lagging replica may still add failures that are up to this old. */
+/**
+ * Failures newer than this are cached separately from older failures, because a lagging replica may
+ * still add some.
+ */
 const FRESH_MS = 5 * MINUTE_MS;
-/** The states in which an invocation may hold its key, the most likely first. */
+/** The states in which an invocation may hold the lock of its object key, the most likely first. */
 const HOLDING = ["running", "waiting", "failing", "queued", "paused"] as const;
 const FINGERPRINT_CHARACTERS = 12;
-/** The states of causes, most urgent first. */
+/**
+ * The order in which causes of problems are listed, by the state of their invocations: most urgent
+ * first.
+ */
 const ORDER = ["failing", "paused", "waiting", "queued", "failed"] as const;
 
-/** The data that a summary has already computed when it searches for causes. */
+/** Data that the invocation summary has already computed, and passes to `findCauses`. */
 export interface CauseInputs {
   readonly counts: StateCounts;
   /** The ids of removed deployments. */
@@ -34,7 +40,8 @@ export async function findCauses(
   source: RowSource,
   { counts, removed, hour }: CauseInputs,
 ): Promise<readonly ProblemCause[]> {
-  // The histogram counts everything older than the hour in the minute before that hour.
+  // The histogram has one bucket per minute of the last hour. All older invocations go into one
+  // extra bucket before them.
   const minutes = `histogram(greatest(epoch_ms(since) // ${MINUTE_MS}, ${hour.first - 1}))`;
   const grouped = `count(*) AS count, epoch_ms(min(last)) AS first, epoch_ms(max(last)) AS last,
     epoch_ms(min(next_retry_at)) AS next_try, max_by(id, last, ${IDS_MAX}) AS ids,
@@ -73,8 +80,8 @@ export async function findCauses(
           FROM ${source.table} WHERE status = 'pending' AND target_service_key IS NOT NULL)
         GROUP BY ALL ORDER BY count DESC LIMIT ${CAUSES_MAX}`,
       );
-  // Only suspended invocations are stranded by a removed deployment: a running attempt still
-  // reaches its code.
+  // Removing a deployment blocks only its suspended invocations. A running attempt still reaches
+  // the deployment's code.
   const stranded =
     removed.length === 0 || !hasAny(["waiting"])
       ? []
@@ -131,7 +138,10 @@ function joinFailed(earlier: Row, later: Row): Row {
   };
 }
 
-/** Adds to each queue the invocation that holds its key. */
+/**
+ * Adds to each row, which describes the queue of one object key, the invocation that holds the
+ * key's lock.
+ */
 async function withHolders(
   source: RowSource,
   queues: readonly Row[],
@@ -183,7 +193,7 @@ function historyOf(row: Row, hour: TimeBuckets): readonly number[] {
 }
 
 function causeOf(row: Row, hour: TimeBuckets): ProblemCause {
-  // The queries return only these states.
+  // The cast is safe: the queries in this file return only these states.
   const state = row["state"] as ProblemCause["state"];
   const service = String(row["service"]);
   const handler = textOrNull(row["handler"]);
@@ -213,7 +223,7 @@ function causeOf(row: Row, hour: TimeBuckets): ProblemCause {
     held_by: textOrNull(row["holder"]),
     since: timeOf(row["since"]) ?? "",
     history: historyOf(row, hour),
-    // The admin API has earlier counts, and sets the real trend from them.
+    // A placeholder. The admin API computes the real trend from the counts of earlier requests.
     trend: "steady",
     first_at: timeOf(row["first"]) ?? "",
     last_at: timeOf(row["last"]) ?? "",

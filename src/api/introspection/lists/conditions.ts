@@ -32,8 +32,8 @@ const CONTAINED: Readonly<Partial<Record<TextField, readonly string[]>>> = {
   contains: ["target_service_key", "error"],
 };
 /**
- * `contains:` also searches ids for such text. Numbers and short strings are excluded, since many
- * ids contain them by chance.
+ * Matches search text that could be part of an invocation id, for which the `contains:` filter also
+ * searches ids. Numbers and short strings are excluded, since many ids contain them by chance.
  */
 const PART_OF_ID = /^(?!\d+$)\w{7,}$/;
 const WAITS: Readonly<Record<FilterWaitKind, string>> = {
@@ -45,10 +45,14 @@ const WAITS: Readonly<Record<FilterWaitKind, string>> = {
   timer: awaits(AWAITED.timer),
   call: awaits(AWAITED.call),
   promise: awaits(AWAITED.promise),
-  // Exclude invocations that have completed since the search found them.
+  // Exclude invocations that have completed since they were found to wait for something that a
+  // restore has lost.
   lost: `row_key IN (SELECT row_key FROM temp.lost_waits) AND completed_at IS NULL`,
 };
-/** The temporary table of the invocations that wait for something that a restore has lost. */
+/**
+ * The temporary table of the invocations that are stuck because a restore from backup has lost what
+ * they wait for.
+ */
 export const LOST_WAITS_TABLE = "lost_waits";
 /** Milliseconds from the first attempt to the end, or until now. */
 export const DURATION_MS_SQL = `epoch_ms(coalesce(completed_at, now())) - epoch_ms(running_at)`;
@@ -56,8 +60,8 @@ export const DURATION_MS_SQL = `epoch_ms(coalesce(completed_at, now())) - epoch_
 export const IS_UNFINISHED = `state IN (${UNFINISHED.map(quote).join(", ")})`;
 
 /**
- * Excludes calls that only received their group's result. The run that produced it is counted
- * already.
+ * SQL condition that excludes debounced, batched or singleton calls that only received the result
+ * of another invocation. That invocation is counted already.
  */
 export const IS_RUN = "answered_by IS NULL";
 

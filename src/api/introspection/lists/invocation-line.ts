@@ -17,13 +17,14 @@ const FIELDS: {
   ];
 } = {
   id: ["id", String],
-  // The index stores only valid states.
+  // The cast is safe: the SQL index stores only valid invocation states.
   state: ["state::VARCHAR", (value) => value as State],
   service: ["target_service_name", String],
   key: ["target_service_key", textOrNull],
   handler: ["target_handler_name", String],
   scope: ["scope", textOrNull],
-  // This stays empty here. The admin API fills it in from the partitions, which have more detail.
+  // The status sentence stays empty here. The admin API fills it in from the partitions, which have
+  // more detail.
   sentence: ["''", String],
   created_at: ["epoch_ms(created_at)", knownTime],
   started_at: ["epoch_ms(running_at)", timeOf],

@@ -41,7 +41,10 @@ export interface InvocationListsOptions {
 const INDEX_WAIT_MS = 1_000;
 /** The minimum wait for the index, even if starting the process used up the timeout. */
 const INDEX_WAIT_MS_MIN = 100;
-/** Programs may poll the summary. Caching limits its cost to this share of a core. */
+/**
+ * The fraction of one CPU core that computing the invocation summary may use. Programs may poll the
+ * summary, so it is cached to stay within this.
+ */
 const SUMMARY_SHARE = 0.1;
 const SUMMARY_MS_MIN = 1_000;
 /** A replacement process waits this long for the index, instead of returning partial results. */
@@ -64,7 +67,10 @@ export interface ListQueryContext {
   readonly client: string;
   /** The time of the request, on the `machineMs` clock. */
   readonly askedAtMs: number;
-  /** The result of the search for lost waits, if the query filters by `waits:lost`. */
+  /**
+   * The invocations that are stuck because a restore has lost what they wait for. Set if the query
+   * filters by `waits:lost`.
+   */
   readonly lost?: LostInvocations | undefined;
 }
 
@@ -109,7 +115,7 @@ export class InvocationLists {
     this.#resumedAtMs = options.isReplacement ? performance.now() + RESUME_MS : 0;
   }
 
-  /** Resolves with JSON. */
+  /** Runs a list query, and resolves with its encoded JSON response. */
   async answer(
     query: IndexQuery,
     context: ListQueryContext,
@@ -172,8 +178,8 @@ export class InvocationLists {
     const isRenewable = "isRenewal" in query || "patienceMs" in query;
     const { patienceMs: timeoutMs } = isRenewable ? query : {};
     const isCaughtUp = await this.#isCaughtUp(isFresh, leftOf(timeoutMs, requestedAtMs));
-    // Fall back only while the index is being built. A stale index, as when a leader is missing, is
-    // better than nothing.
+    // Fall back to this node's running invocations only while the SQL index is being built. A stale
+    // index, as when a partition has no leader, is still used.
     if (!isCaughtUp && sqlIndex.progress.state !== "ready") {
       const answer = this.#answerInFlight(connection, query, limits);
       sqlIndex.giveWay(answer);

@@ -19,8 +19,8 @@ const ORDERS: Readonly<Record<Exclude<Sort, "longest">, Order>> = {
   tries: ["coalesce(retry_count, 0)::BIGINT", "DESC"],
 };
 /**
- * The plain columns behind the time orders. Using them lets the engine skip blocks outside the
- * range.
+ * The timestamp column behind each sort order by time. A condition on the plain column lets DuckDB
+ * skip blocks outside the range.
  */
 const TIMES: Readonly<Partial<Record<Sort, string>>> = {
   newest: "created_at",
@@ -44,7 +44,8 @@ export async function listInvocations(
   const atMs = momentOf(after);
   const { count, states, over_time } = await countMatches(source, terms);
   const read = (bound: string) => readPage(source, query, { atMs, bound });
-  // Bound a payload search by time, or the engine would compare all rows with all of its matches.
+  // Restrict a search in inputs and results to the newest time range first. Otherwise DuckDB would
+  // compare all rows with all matches.
   const isBounded = sort === "newest" && after === undefined && hasSearch(source);
   const bound = isBounded ? boundOfNewest(over_time, limit + 1) : undefined;
   const newest = bound === undefined ? [] : await read(bound);
@@ -87,8 +88,8 @@ function readPage(
 }
 
 /**
- * Returns a condition on `created_at` that covers the newest histogram bars with at least `count`
- * matches.
+ * Returns a lower bound on `created_at`, as SQL, that includes at least the `count` newest matches
+ * according to the histogram.
  */
 function boundOfNewest(bars: CountSeries | null, count: number): string | undefined {
   if (bars === null) return undefined;
@@ -141,8 +142,8 @@ async function countMatches(
 }
 
 /**
- * Returns the ids of matching invocations, oldest first. A page of thousands of ids costs no more
- * than a list.
+ * Returns a page of the ids of matching invocations, oldest first. Thousands of ids cost no more
+ * than one page of full rows.
  */
 export async function listIds(
   source: RowSource,

@@ -11,9 +11,9 @@ const REASONS = {
 export type NoPayloadSearchReason = keyof typeof REASONS;
 
 /**
- * Refuses terms that need payloads if the index has none. `input:order` would find nothing although
- * the order exists. `-input:keep` would match everything, and commands cancel or purge whatever
- * matches.
+ * Refuses filter terms that search inputs or results if the SQL index does not store those. The
+ * answer would be wrong: `input:order` would match nothing, and `-input:keep` would match
+ * everything, which a command might then cancel or purge.
  *
  * @throws QueryError
  */

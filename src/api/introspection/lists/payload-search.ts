@@ -12,7 +12,10 @@ import { containsCaseSensitiveSql, filterSql, type PayloadMatches } from "./cond
 
 /** Maximum number of cached searches. A filter has at most this many terms. */
 const SEARCHES_MAX = 50;
-/** Maximum number of keys in all cached searches, before a query adds its own. */
+/**
+ * Maximum number of matching payload keys in all cached searches together, before a query adds its
+ * own.
+ */
 const KEYS_MAX = 4_000_000;
 const COLUMNS: Readonly<Record<PayloadField, readonly string[]>> = {
   contains: ["input", "result"],
@@ -53,7 +56,7 @@ export class PayloadSearch {
     this.#connection = connection;
   }
 
-  /** True if it has searched for one of these terms before. */
+  /** True if the search for one of these filter terms is cached. */
   knows(terms: readonly FilterTerm[]): boolean {
     return searchedIn(terms).some(({ wanted }) => this.#searches.has(JSON.stringify(wanted)));
   }
@@ -70,7 +73,8 @@ export class PayloadSearch {
         found.push({ term, keys: `FROM ${table}`, keyCount });
         continue;
       }
-      // Errors change, so matches in the invocation rows themselves are not cached.
+      // `contains:` also matches columns such as the error. Those can change, so their matches are
+      // not cached.
       const rows = await this.#connection.read(
         `CREATE OR REPLACE TEMP TABLE found_rows_${index} AS SELECT payload_key
          FROM ${SQL_INDEX_TABLE} WHERE ${filterSql([{ ...term, isNot: false }])}`,
@@ -89,7 +93,8 @@ export class PayloadSearch {
     if (search.position.batch === position.batch) return search;
     const isNew = `batch > ${search.position.batch} AND batch <= ${position.batch}`;
     const isCandidate = search.position.batch === 0 ? await this.#findCandidates(wanted) : "true";
-    // The engine skips rows unread only if each condition is about one column.
+    // Use one SELECT per column: DuckDB skips rows without reading them only if each condition is
+    // on a single column.
     const selects = wanted.columns.map((column) => {
       const hasText = wanted.patterns
         .map((each) => containsCaseSensitiveSql(column, each))
@@ -131,8 +136,8 @@ export class PayloadSearch {
 }
 
 /**
- * Narrows large sets of matches to the keys of the rarest term. All terms have to match, so the
- * engine need not build tables of the other keys.
+ * Intersects each large set of matching keys with the keys of the rarest filter term. All terms
+ * have to match, so DuckDB need not build tables of the other keys.
  */
 function narrowed(found: readonly Found[]): PayloadMatches {
   const [rarest] = found
@@ -168,7 +173,8 @@ function wantedBy(field: PayloadField, patterns: readonly TextPattern[]): Wanted
 function isNoneOf(blocks: readonly number[]): string {
   const [first] = blocks;
   if (first === undefined) return "true";
-  // The first and the last bit stand for all blocks before and after the given range.
+  // The bitmap has one extra bit at each end, which stands for all blocks before or after the
+  // listed range.
   const bits = new Array<number>((blocks.at(-1) ?? first) - first + 3).fill(1);
   for (const block of blocks) bits[block - first + 1] = 0;
   const bitIndex = `least(greatest(block::BIGINT - ${first - 1}, 0), ${bits.length - 1})::INTEGER`;

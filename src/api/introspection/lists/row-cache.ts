@@ -1,19 +1,23 @@
 import process from "node:process";
 import type { Row } from "./row-source.ts";
 
-/** The share of a core that each slow statement of polled queries may use. */
+/**
+ * The fraction of one CPU core that re-running one slow, polled statement may use. Its rows are
+ * cached long enough to stay within this.
+ */
 const SHARE = 0.002;
-/** The share of a core that all such statements may use together. */
+/** The fraction of one CPU core that re-running all slow, polled statements may use together. */
 const SHARE_OF_ALL = 0.008;
 /**
- * A statement that has not been requested for this long no longer counts towards the total share.
+ * A cached statement that has not been requested for this long no longer counts towards the CPU
+ * budget `SHARE_OF_ALL`.
  */
 const USED_MS = 15_000;
 const KEPT_MAX = 200;
 
 interface Recalled {
   readonly rows: readonly Row[];
-  /** The index's change mark at the time when the rows were read. */
+  /** The SQL index's version marker at the time when the rows were read. */
   readonly mark: symbol;
   readonly untilMs: number;
   usedAtMs: number;

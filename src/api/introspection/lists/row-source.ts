@@ -18,10 +18,10 @@ export interface RowSource {
   readonly found?: ReadonlyMap<FilterTerm, string> | undefined;
   read(sql: string): Promise<readonly Row[]>;
   /**
-   * Reads rows that only the given kind of change can alter, and caches them until such a change
-   * occurs.
+   * Runs a statement, and caches its rows until the SQL index sees a change of the given kind. No
+   * other kind of change may affect the rows.
    *
-   * @param name the cache key, which is the same for statements that replace each other
+   * @param name the cache key; a new statement with the same name replaces the cached statement
    */
   readAfter(change: StateChange, name: string, sql: string): Promise<readonly Row[]>;
   /**

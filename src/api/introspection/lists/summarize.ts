@@ -22,8 +22,8 @@ import {
 const HANDLERS_MAX = 500;
 const DEPLOYMENTS_MAX = 200;
 /**
- * With more runs than this in five minutes, their statistics are cached instead of computed for
- * every response.
+ * If more invocations than this ended in five minutes, their statistics are cached instead of
+ * computed for every response.
  */
 const BUSY_RUNS = 20_000;
 const WINDOWS = {
@@ -106,7 +106,7 @@ function nameOf(service: unknown, handler: unknown): string {
 export function countsOf(rows: readonly Row[]): StateCounts {
   const counts = new Map<State, number>();
   for (const { state, count } of rows) {
-    // The index stores only valid states.
+    // The cast is safe: the SQL index stores only valid invocation states.
     const word = state as State;
     counts.set(word, (counts.get(word) ?? 0) + Number(count));
   }
@@ -181,6 +181,7 @@ const SENTENCES = [
 ] as const;
 
 /**
+ * Builds the one-sentence summary of the invocation counts.
  * @param all the counts; `waiting` includes the `stranded` invocations, whose deployment was
  *   removed
  */

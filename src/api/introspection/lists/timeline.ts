@@ -18,16 +18,16 @@ const MINUTES_AHEAD = 30;
  */
 const FRESH_MINUTES = 2;
 /**
- * With fewer runs than this in the latest minutes, one statement costs less than one for each time
- * slice.
+ * If more invocations than this ended in the latest minutes, they are counted in cached time
+ * slices. Below that, a single statement is cheaper.
  */
 const BUSY_RUNS = 20_000;
 const HALF_HOUR_MS = 30 * MINUTE_MS;
 const HALF_HOURS = 48;
 
 /**
- * Time buckets of equal length. `first` counts buckets since the Unix epoch, as the `step` column
- * of rows does.
+ * A range of time buckets of equal length. `first` is the number of the first bucket, counted from
+ * the Unix epoch like the `step` column of result rows.
  */
 export interface TimeBuckets {
   readonly first: number;
@@ -59,7 +59,10 @@ export function sumByBucket(
 
 const COUNTS = "count(*) AS count, count(*) FILTER (completion_result = 'failure') AS failed";
 
-/** Ended invocations by `service`, `handler` and `step`. */
+/**
+ * Counts the invocations that ended in each minute, by service and handler. The `step` column
+ * numbers the minute.
+ */
 export async function readMinutes(
   source: RowSource,
   { first, length }: TimeBuckets,
@@ -110,7 +113,7 @@ export async function readEnded(source: RowSource, minutes: readonly Row[], hour
     FROM ${source.table} WHERE completed_at >= ${timeAt(day.first * HALF_HOUR_MS)} AND ${IS_RUN}
     GROUP BY ALL`,
   );
-  // Take the last two half hours from the minutes, whose counts are more recent.
+  // Compute the last two half-hour buckets from the per-minute counts, which are more up to date.
   const fresh = day.first + day.length - 2;
   const halves = minutes.map((row) => ({
     ...row,

@@ -11,7 +11,10 @@ const DAY_MS = 24 * 60 * MINUTE_MS;
  * queue.
  */
 const QUEUED_MS_MAX = 10_000;
-/** The columns that identify a route. Restarts count as calls from a client. */
+/**
+ * The columns that identify an edge of the call graph: caller and called service. Restarted
+ * invocations count as calls from a client.
+ */
 const ROUTE = `CASE invoked_by WHEN 'restart_as_new' THEN 'ingress' ELSE invoked_by::VARCHAR END
   AS kind, invoked_by_service_name AS caller, target_service_name AS service`;
 
@@ -49,7 +52,7 @@ export async function findTraffic(source: RowSource): Promise<Pick<Traffic, "rou
 function routeOf(rows: readonly Row[]): TrafficRoute {
   const sum = (column: string) => rows.reduce((all, row) => all + Number(row[column] ?? 0), 0);
   return {
-    // The queries return only these kinds of caller.
+    // The cast is safe: the queries in this file return only these kinds of caller.
     by: rows[0]?.["kind"] as TrafficRoute["by"],
     from: textOrNull(rows[0]?.["caller"]),
     to: String(rows[0]?.["service"]),

@@ -20,8 +20,8 @@ interface CachedRuns {
 
 const HANDLERS_MAX = 1_000;
 /**
- * The console requests this for every run that it shows. Caching limits the cost per handler to
- * this share of a core.
+ * The fraction of one CPU core that computing a handler's typical duration may use. The console
+ * requests it for every invocation that it shows, so it is cached.
  */
 const SHARE = 0.1;
 const KNOWN_MS_MIN = 1_000;
@@ -49,7 +49,10 @@ export class UsualRuns {
     this.#sqlIndex = sqlIndex;
   }
 
-  /** Returns an empty object while the index is being built. */
+  /**
+   * Returns a handler's median duration and the id of its latest successful invocation. Returns an
+   * empty object while the SQL index is being built.
+   */
   async answer(query: UsualRunQuery): Promise<{ readonly usual?: UsualRun | null }> {
     if (!this.#isReady()) return {};
     const runs = await this.#find(query);

@@ -1,7 +1,10 @@
 const MIB = 1024 * 1024;
 /** Memory that the process may use in addition to the engine's: code, heap, pages and responses. */
 const OVERHEAD_BYTES_MAX = 512 * 1024 * 1024;
-/** Exceeds the amount by which a process can grow between two checks of the watchdog. */
+/**
+ * A safety margin below the memory limit. It is more than the query process can grow between two
+ * checks of the watchdog.
+ */
 const MARGIN_BYTES = 64 * MIB;
 /** Memory of a container that is reserved for the node, unless the container is small. */
 const NODE_BYTES = 512 * MIB;
@@ -9,7 +12,9 @@ const ENGINE_BYTES = 1024 * MIB;
 const INDEX_BYTES = 96 * MIB;
 /** Approximate size of one invocation in an in-memory SQL index. */
 const ROW_BYTES = 300;
-/** An in-memory index has no file to fall back on, so its default fits a million invocations. */
+/**
+ * Default memory for an SQL index that has no file to spill to: enough for a million invocations.
+ */
 const INDEX_IN_MEMORY_BYTES = 1_000_000 * ROW_BYTES;
 
 /** The memory settings that the operator has configured. */
@@ -22,7 +27,10 @@ export interface MemorySettings {
   readonly isSecret: boolean;
 }
 
-/** Memory limits of the query process. Each of the first three limits includes the next. */
+/**
+ * Memory limits of the query process. They nest: the process's limit includes DuckDB's, which
+ * includes the SQL index's.
+ */
 export interface MemoryBudget {
   /** The watchdog kills the process when it uses more than this. */
   readonly processBytesMax: number;

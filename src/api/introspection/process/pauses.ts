@@ -2,7 +2,10 @@ import { sleep } from "#async/sleep";
 import { backgroundScheduler } from "#async/timers";
 import { QueryError } from "../query-error.ts";
 
-/** A client may cause one restart within this period without penalty. */
+/**
+ * A client may cause one restart of the query process within this period before its requests are
+ * delayed.
+ */
 const REMEMBERED_MS = 10 * 60_000;
 /** After each further restart, the client waits this many times as long as the restart took. */
 const PAUSE_FACTOR = 5;

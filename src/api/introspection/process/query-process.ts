@@ -14,7 +14,8 @@ import { Channel } from "./channel.ts";
 /** Describes why a query process ended without being stopped. */
 export interface ProcessEnd {
   /**
-   * `memory` means that the watchdog or V8 ran into a memory limit. The watchdog reports `stalled`.
+   * `memory` if the watchdog or V8 hit a memory limit, `stalled` if the watchdog found the main
+   * thread blocked, otherwise `failure`.
    */
   readonly cause: "memory" | "stalled" | "failure";
   /** The exit status and the last output of the process, for the log. */
@@ -30,7 +31,7 @@ export interface QueryProcessOptions {
   /** The node's environment. The process gets only the variables that it needs to run. */
   readonly environment: Environment;
   readonly onMessage: (message: FromQueryProcess) => void;
-  /** Not called after `stop`. */
+  /** Called when the process ends on its own, and not after `stop`. */
   readonly onEnd: (end: ProcessEnd) => void;
 }
 
@@ -50,9 +51,15 @@ export const QUERY_PROCESS_FLAGS = [
   "--max-semi-space-size=8",
   "--disable-sigusr1",
 ];
-/** One thread for each statement and list that may run concurrently, and some for the index. */
+/**
+ * The size of the process's thread pool: one thread for each statement and list query that may run
+ * concurrently, and some for the SQL index.
+ */
 const POOL_THREADS = 16;
-/** When CPU is short, each thread gets a third of what a thread of the node gets. */
+/**
+ * The nice value that the query process adds. When CPU is short, each of its threads gets a third
+ * of what a thread of the node gets.
+ */
 const NICENESS = 5;
 const NICENESS_MAX = 19;
 /** The number of characters that are kept from the end of the process's error output. */
@@ -124,7 +131,8 @@ function variablesFor(environment: Environment): Environment {
   return {
     ...Object.fromEntries(needed),
     UV_THREADPOOL_SIZE: `${POOL_THREADS}`,
-    // An editor may run tests, and so a test server, with its own executable.
+    // An Electron-based editor may run tests, and so this server, with its own executable. Make
+    // that executable behave as Node.
     ELECTRON_RUN_AS_NODE: "1",
   };
 }

@@ -6,7 +6,10 @@ import { engineBytesWithin } from "./memory-budget.ts";
 /** The progress of building the SQL index. */
 export interface IndexingProgress {
   readonly part: number;
-  /** Omitted for tokens with limits, because the count includes rows that they may not see. */
+  /**
+   * The number of rows indexed so far. Omitted for restricted access tokens, because it includes
+   * rows that they may not see.
+   */
   readonly rows: number | undefined;
 }
 

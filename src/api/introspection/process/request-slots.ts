@@ -1,7 +1,10 @@
 /** Limits on the number of concurrent requests. */
 export interface RequestSlotCounts {
   readonly inAll: number;
-  /** Less than `inAll`, so that one client cannot take all slots. */
+  /**
+   * Maximum concurrent requests of one client. Less than `inAll`, so that one client cannot take
+   * all slots.
+   */
   readonly perClient: number;
 }
 

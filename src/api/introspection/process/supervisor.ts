@@ -42,7 +42,10 @@ export interface SupervisedRequest {
 type Process = Pick<QueryProcess, "post" | "stop" | "residentBytes">;
 
 export interface QuerySupervisorOptions {
-  /** @param mayResume true if the new process may continue with the existing index files */
+  /**
+   * Starts a query process.
+   * @param mayResume true if the new process may continue with the existing SQL index files
+   */
   spawn(callbacks: Pick<QueryProcessOptions, "onMessage" | "onEnd">, mayResume: boolean): Process;
   readonly timeoutMs: number;
   readonly memoryBytesMax: number;
@@ -55,15 +58,18 @@ export interface QuerySupervisorOptions {
     | undefined;
 }
 
-/** A request ends some 100 ms after it was cancelled, unless the engine cannot interrupt it. */
+/**
+ * The time that a cancelled request gets to stop before it counts as stuck. It normally stops
+ * within some 100 ms, unless DuckDB cannot interrupt it.
+ */
 const GRACE_MS = 2_000;
 /** A process that has not loaded within this time counts as hung. */
 const LOADING_MS_MAX = 60_000;
 /** The maximum number of processes in which one request is tried. */
 const ATTEMPTS_MAX = 3;
 /**
- * A request that is suspected of a crash counts as harmless once its retry has run for twice its
- * earlier run time plus this time.
+ * A request that may have crashed the process is cleared of suspicion once its retry has run for
+ * twice its earlier run time, plus this margin.
  */
 const TRIAL_MS_MIN = 1_000;
 /**
@@ -107,7 +113,10 @@ export class QuerySupervisor {
   #stopping: Promise<void> | undefined;
   /** Resolves when the index of the replacement process is ready. */
   #restarted: PromiseWithResolvers<void> | undefined;
-  /** The suspect that is being retried. It is blamed if the process crashes again. */
+  /**
+   * The request that is being retried because it may have crashed the process. It is blamed if the
+   * process crashes again.
+   */
   #onTrial: Job | undefined;
   #trials: Promise<void> = Promise.resolve();
   #lastId = 0;
@@ -184,7 +193,10 @@ export class QuerySupervisor {
     return stopping;
   }
 
-  /** @param whenAllowed returns a promise to wait for, or undefined if the request may run now */
+  /**
+   * Sends a request to the query process, once the previous process has stopped.
+   * @param whenAllowed returns a promise to wait for, or undefined if the request may run now
+   */
   async #start(job: Job, whenAllowed?: () => Promise<void> | undefined): Promise<void> {
     try {
       for (;;) {
@@ -300,7 +312,8 @@ export class QuerySupervisor {
     const culprit =
       possible.length === 1 ? possible[0] : possible.find((job) => job === this.#onTrial);
     const suspects = culprit === undefined ? possible : [];
-    // Suspects that cannot be retried are blamed.
+    // Blame the request that caused the crash. If that is unknown, blame the suspected requests
+    // that cannot be retried.
     this.#blame(culprit ? [culprit] : suspects.filter((job) => !mayRepeat(job)), restarted);
     for (const job of jobs.toSorted((left, right) => right.startedAtMs - left.startedAtMs)) {
       if (job === culprit || !mayRepeat(job)) this.#refuse(job, failure);
@@ -321,8 +334,8 @@ export class QuerySupervisor {
       await Promise.race([job.gone.promise, cleared]);
       this.#onTrial = undefined;
     });
-    // Hold back the client's further requests: they could crash the process while another suspect
-    // is retried, which would then be blamed.
+    // Hold back this client's further requests. They could crash the process while another
+    // suspected request is retried, and that request would be blamed.
     this.#pauses.hold(pauseOf(job.request), this.#trials);
   }
 
@@ -425,8 +438,8 @@ function mayRepeat({ state, request, attempts }: Job): boolean {
 }
 
 /**
- * The key of a pause includes the kind, so a client whose statements are paused still gets its
- * lists.
+ * Returns the key under which a client is throttled. It includes the kind of request, so a client
+ * whose SQL statements are delayed can still run list queries.
  */
 function pauseOf({ kind, client }: SupervisedRequest): string {
   return `${kind} ${client}`;

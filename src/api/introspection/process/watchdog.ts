@@ -20,8 +20,8 @@ const WATCHED = 0;
 const BEATS = 1;
 
 /**
- * The source of the watchdog thread. A stall needs both enough checks and enough CPU time, because
- * the whole machine may freeze.
+ * The source code of the watchdog thread. It reports a stall only after both enough checks and
+ * enough CPU time, since a freeze of the whole machine is no stall.
  */
 const THREAD = `
 const { shared, bytesMax, nodeId } = require("node:worker_threads").workerData;
@@ -58,8 +58,8 @@ export class Watchdog {
   }
 
   /**
-   * Watches the process while `work` runs. Between requests, the engine limits the memory that the
-   * index uses.
+   * Enables the watchdog while `work` runs. Between requests, DuckDB itself limits the memory that
+   * the SQL index uses.
    */
   async during<T>(work: () => Promise<T>): Promise<T> {
     this.#count(1);
@@ -70,7 +70,10 @@ export class Watchdog {
     }
   }
 
-  /** Suspends the watch, within `during`, while the request only waits for the index. */
+  /**
+   * Suspends the watchdog, inside a call of `during`, while the request only waits for the SQL
+   * index.
+   */
   async except<T>(waiting: Promise<T>): Promise<T> {
     this.#count(-1);
     try {

@@ -64,7 +64,10 @@ const schemata = informationTable(
   [SCHEMA_NAME, "information_schema"].map((name) => [CATALOG_NAME, name]),
 );
 
-/** Numbers of the paused queues: other tables need them, and users do not query them. */
+/**
+ * An internal table with the numeric ids of the paused queues. Other tables need it, and users do
+ * not query it.
+ */
 export const pausedQueues = table<string>({
   name: "stet_paused_queues",
   description: "Queues that are paused",

@@ -21,9 +21,9 @@ const IDS_MIN = 32;
 const LOCAL = { isLocal: true } as const;
 const ALL_ENTRIES = { indexMin: 0, indexMax: Infinity, types: undefined };
 /**
- * Selects a version for each journal: a hash that changes whenever the journal may have changed.
- * The version is null while an attempt may append to the journal, and while the invocation waits
- * for the invoker, because the index then hides the journal's length.
+ * SQL that selects a version for each journal: a hash that changes whenever the journal may have
+ * changed. The version is null while the invocation is running or waits for an invoker slot,
+ * because the SQL index does not show the journal's length then.
  */
 const VERSIONS = `SELECT id, CASE
   WHEN stored_status <> 'invoked' AND (stored_status <> 'inboxed' OR cause <> 'slot')
@@ -74,7 +74,8 @@ export class JournalCache {
     const ids = wanted.size === kept.length ? await this.#removeChanged(rows, versions) : undefined;
     if (ids === undefined) {
       if (!isDeepStrictEqual(requested.entries, scan.entries)) return undefined;
-      // Versions are taken first, so a journal that changes meanwhile is read again next time.
+      // Record the journals' versions before reading them, so that a journal that changes meanwhile
+      // is read again next time.
       await this.#connection.run(`CREATE OR REPLACE TABLE ${versions} AS ${VERSIONS}`);
       await this.#create(rows, scan);
       await readInto(rows, scan);

@@ -1,16 +1,21 @@
-/** Encoded journals on their way to the query process. The two flat arrays are cheap to copy. */
+/**
+ * The format in which the node sends encoded journal entries to the query process: two flat arrays,
+ * which are cheap to copy.
+ */
 import { INVOCATION_ID_BYTES } from "#core/model/index";
 import type { StoredJournalRun } from "#runtime/partition/stored-runs";
 
 export interface JournalPage {
   /**
-   * Three numbers for each run of entries: the index of its first entry, the entry count, and its
-   * end offset in `bytes`.
+   * Three numbers for each chunk of consecutive journal entries: the index of its first entry, the
+   * entry count, and its end offset in `bytes`.
    */
   readonly numbers: Uint32Array;
-  /** For each run of entries: the invocation id, then the entries. */
+  /** For each chunk of consecutive journal entries: the invocation id, then the entries. */
   readonly bytes: Uint8Array;
-  /** The scope of each run of entries. Undefined if none has a scope. */
+  /**
+   * The invocation's scope for each chunk of journal entries. Undefined if no chunk has a scope.
+   */
   readonly scopes: readonly (string | undefined)[] | undefined;
 }
 

@@ -36,7 +36,8 @@ export function findKnownTable(
     engineName: column.name,
     type: parseArrowType(isInformation && column.type === "text" ? "Utf8" : SQL_TYPES[column.type]),
     isWithheld: !seesPayloads && table.payloads?.includes(column.name) === true,
-    // Statements that were written before the table had this column keep their meaning.
+    // The `scope` column was added to this table later. In a join, an unqualified `scope` resolves
+    // to the other table, so that older statements keep their meaning.
     yields: table.yieldsScope && column.name === "scope",
   }));
   return { qualifier: names.join("."), engineName: table.name, columns };

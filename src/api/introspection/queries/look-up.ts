@@ -24,7 +24,7 @@ import type { QueryFormat } from "./worker-protocol.ts";
 export interface LookUpOptions {
   readonly sources: TableSources;
   readonly tableContext: TableContext;
-  /** Defines what the caller may see. `sources` already apply its limits. */
+  /** Defines what the caller's access token may see. `sources` already filter rows accordingly. */
   readonly view: ClientView;
 }
 
@@ -51,7 +51,10 @@ const CALCULATES = /\b(?:join|group|order|union|with|count|explain|desc|describe
 /** Matches ordering by journal index, which needs no engine. */
 const BY_INDEX = /\border by (?:\w+\.)?"?index"?(?: desc)?/i;
 const ATOMS: ReadonlySet<Expression["kind"]> = new Set(["column", "text", "number"]);
-/** The JSON of an entry has up to four bytes for each one that is stored. */
+/**
+ * Maximum stored bytes of journal entries that the event loop decodes itself. Their JSON is up to
+ * four times as large.
+ */
 const JOURNAL_BYTES_MAX = BYTES_MAX / 4;
 
 /**
@@ -87,8 +90,8 @@ export async function lookUp(
   let size = 0;
   let count = 0;
   for await (const rows of pages) {
-    // Empty pages count too, since a scan may examine many rows and match none. Long scans belong
-    // in the query process, which has a deadline.
+    // An empty page counts as one row, since a scan may examine many rows and match none. Long
+    // scans belong in the query process, which has a deadline.
     count += Math.max(1, rows.length);
     if (count > ROWS_MAX) return { statement };
     const cells = valuesOf(columns, rows, tableContext);
@@ -145,7 +148,8 @@ async function readShortJournals(
   const runs: StoredJournalRun[] = [];
   let emptyCount = 0;
   for await (const page of sources.scanner.journal(filter)) {
-    // Pages are empty if they held only invocations that a token with limits may not see.
+    // Limit the empty pages too. A page is empty if it held only invocations that a restricted
+    // access token may not see.
     if (page.length === 0 && ++emptyCount > ROWS_MAX) return undefined;
     runs.push(...page);
     const count = runs.reduce((sum, run) => sum + run.count, 0);

@@ -1,7 +1,8 @@
 import { Semaphore } from "#async/semaphore";
 
 /**
- * A page that takes longer than this is not waiting for the event loop, so the next page may start.
+ * The longest that one page read holds the gate. A slower read is waiting for something other than
+ * the event loop, so the next read may start.
  */
 const TURN_MS_MAX = 100;
 
@@ -20,7 +21,7 @@ export class PageGate {
     this.#turnMsMax = turnMsMax;
   }
 
-  /** Runs a step when it is its turn. */
+  /** Runs a page read after the earlier reads have passed the gate. */
   async run<T>(step: () => Promise<T>): Promise<T> {
     const end = await this.#turns.acquire();
     const timer = setTimeout(end, this.#turnMsMax);

@@ -56,7 +56,8 @@ export function planPointRead({
   const items = itemsOf(body.items, table);
   const { equalities = [], ranges = [] } = reading.tables[0] ?? {};
   const isJournal = table === sysJournal;
-  // The journal decoder applies these ranges itself.
+  // Conditions on the `index` column need no SQL engine, since the journal decoder applies them
+  // itself.
   const indexes = ranges.filter(({ column }) => isJournal && column === "index");
   if (conjuncts(body.where).length !== equalities.length + indexes.length) return undefined;
   const isNamed = areNamed(scan.filters, table);
@@ -130,7 +131,10 @@ function areNamed(filters: readonly ScanFilter[], table: AnyTable): boolean {
   );
 }
 
-/** Names of the columns of the answer; undefined if one has to be calculated. */
+/**
+ * Returns the names of the selected columns, or undefined if the select list has a computed
+ * expression.
+ */
 function itemsOf(items: readonly SelectItem[], table: AnyTable): readonly string[] | undefined {
   const names: string[] = [];
   for (const item of items) {

@@ -20,7 +20,10 @@ const ENGINE_TYPES: Readonly<Record<ColumnType, string>> = {
   "text-list": "VARCHAR[]",
 };
 
-/** Types that are written in the engine's own layout, which is several times faster. */
+/**
+ * The buffer layout for each column type that can be written directly in DuckDB's memory format,
+ * which is several times faster.
+ */
 const FORMS: Readonly<Partial<Record<ColumnType, BufferedColumn["form"]>>> = {
   text: "text",
   uint32: "uint32",
@@ -39,7 +42,10 @@ export interface EngineColumn {
 
 /** The most idle databases that are pooled. Each takes about 100 KiB. */
 const IDLE_MAX = 4;
-/** A database caches journals for this long after it first read them, and up to this size. */
+/**
+ * Cached journals are dropped this long after they were first read, or when they exceed
+ * `KEPT_BYTES_MAX`.
+ */
 const KEPT_MS = 10 * 60_000;
 const KEPT_BYTES_MAX = 2 * 1024 * 1024 * 1024;
 
@@ -53,8 +59,8 @@ export class QueryDatabases {
   /** The database with cached journals, while no query uses it. */
   #cacheDatabase: QueryDatabase | undefined;
   /**
-   * Resolves when the database with cached journals is back in the pool. The client may send its
-   * next query before that.
+   * Resolves when the database with cached journals is back in the pool. A client's next query may
+   * arrive before that.
    */
   #cacheReturned: Promise<unknown> | undefined;
   #cacheTimer: NodeJS.Timeout | undefined;
@@ -80,7 +86,10 @@ export class QueryDatabases {
     return new QueryDatabase(engine, connection, name);
   }
 
-  /** @param isSound false if the query did not run to completion */
+  /**
+   * Returns a database to the pool, or closes it.
+   * @param isSound false if the query did not run to completion
+   */
   async giveBack(database: QueryDatabase, isSound: boolean): Promise<void> {
     // A database that may be broken is closed instead of reused.
     const isReused = isSound ? this.#reuse(database).catch(() => false) : undefined;
@@ -168,8 +177,8 @@ export class QueryDatabase {
   }
 
   /**
-   * Serves the scan's table as a view of the cached journals. Returns false if caching does not pay
-   * off.
+   * Creates the table that a scan reads as an SQL view of the cached journals. Returns false if
+   * caching does not pay off.
    */
   async keepJournals(scan: TableScan, readInto: ReadInto): Promise<boolean> {
     const kept = await this.#journals.update(scan, readInto);
@@ -194,7 +203,10 @@ export class QueryDatabase {
     await this.#connection.run(`CREATE OR REPLACE TABLE "${name}" (${described.join(", ")})`);
   }
 
-  /** @param columns all columns of the table */
+  /**
+   * Opens a writer that appends rows to a table.
+   * @param columns all columns of the table
+   */
   async appendTo(name: string, columns: readonly EngineColumn[]): Promise<TableFiller> {
     const appender = await this.#connection.appendTo(name, this.#name);
     const buffered = columns.flatMap(({ type }) => {

@@ -13,7 +13,10 @@ import { type TableScan, tableNamed } from "./scan-plan.ts";
 import type { PreparedStatement } from "./statement.ts";
 import type { QueryFormat, RequestUpdate, ToQueryProcess } from "./worker-protocol.ts";
 
-/** Replaces `rowsMax` for journals, because an entry costs far less than a row of another table. */
+/**
+ * The most journal entries that one query may read. It replaces `rowsMax` for journals, because an
+ * entry costs far less than a row of another table.
+ */
 const ENTRIES_MAX = 20_000_000;
 
 /**
@@ -33,15 +36,15 @@ export interface QueryHandleOptions {
   readonly client: string;
   readonly statement: string | PreparedStatement;
   readonly format: QueryFormat;
-  /** The sources already apply the limits of `view`. */
+  /** The sources of table rows, already filtered to what `view` allows. */
   readonly sources: TableSources;
   readonly view: ClientView;
   readonly tableContext: TableContext;
   /** The most rows that the query may read from one table. */
   readonly rowsMax: number;
-  /** Shared by all queries. */
+  /** Lets only one page be read at a time, across all queries. */
   readonly gate: PageGate;
-  /** Called when the reader leaves before the end. */
+  /** Called when the client stops reading before the end of the response. */
   readonly onLeft: () => void;
   readonly onGone: () => void;
 }
@@ -89,7 +92,7 @@ export class QueryHandle implements SupervisedRequest {
   start(queryId: number, post: Attempt["post"]): void {
     const { statement, format, view } = this.#options;
     this.#attempt = { queryId, post };
-    // Wakes a scan that still serves the previous process, so that it ends.
+    // Wake any scan that still waits for the previous query process, so that the scan ends.
     this.#wakeScan();
     post({ kind: "query", queryId, statement, format, view });
   }
@@ -219,7 +222,10 @@ export class QueryHandle implements SupervisedRequest {
     }
   }
 
-  /** Sends a page and waits until it was taken, so that at most one is on its way. */
+  /**
+   * Sends a page of rows to the query process and waits for its acknowledgement, so that at most
+   * one page is in flight.
+   */
   #sendPage(page: ToQueryProcess): Promise<void> {
     this.#attempt?.post(page);
     return new Promise<void>((resolve) => {

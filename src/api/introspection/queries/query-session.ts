@@ -31,15 +31,15 @@ import {
 /** The interval between progress reports while a statement waits for the index. */
 const REPORT_MS = 100;
 /**
- * The node receives a chunk in one iteration of its event loop, and holds it until the client has
- * read it.
+ * Maximum size of a response chunk. The node receives a chunk in one iteration of its event loop,
+ * and buffers it until the client has read it.
  */
 const CHUNK_BYTES_MAX = 1024 * 1024;
 
 /**
- * The index serves scopes with at least this many invocations. It has to check the scope of every
- * row, but reads a row a hundred times faster than a store. The threshold is higher for an unbuilt
- * index, because building it reads all rows.
+ * A query on scopes with fewer invocations than this reads the partition stores instead of the SQL
+ * index. The index reads a row a hundred times faster, but has to check the scope of every row. The
+ * threshold is higher while the index is not built, because building it reads all rows.
  */
 const SCOPE_ROWS_MAX = { ready: 1_000, unbuilt: 20_000 };
 
@@ -131,7 +131,8 @@ export class QuerySession {
         typeof statement === "string"
           ? await readStatement(statement, this.#view, signal)
           : statement;
-      // The watchdog would catch this too, but at the cost of a restart.
+      // Refuse a statement that builds a value larger than the memory limit. The watchdog would
+      // catch it too, but only by restarting the process.
       if (read.reading.valueBytes > memoryBytesMax) throw queryMemoryError(memoryBytesMax);
       await this.#answerSoundly(read, format);
       isDone = true;
@@ -213,8 +214,9 @@ export class QuerySession {
   }
 
   /**
-   * True if the scan should use cached journals. The cache needs the index, but does not justify
-   * building it. Encryption rules the cache out, because tables then cannot spill to disk.
+   * True if the scan should use the journal cache. The cache needs the SQL index to be ready, and
+   * is not used for restricted tokens. Encryption also rules it out, because tables then cannot
+   * spill to disk.
    */
   #keeps(scan: TableScan): boolean {
     const isForAll = this.#view.limits === undefined && !this.#settings.isSecret;
@@ -319,7 +321,7 @@ export class QuerySession {
       const message = await this.#nextScanMessage();
       if (message.kind === "scan-failed") throw failureOf(message);
       if (message.kind === "scan-end") break;
-      // The event loop reads the next page while this one is stored.
+      // Acknowledge the page first, so that the node reads the next page while this one is stored.
       this.#send({ kind: "page-taken", queryId });
       if (message.kind === "page") yield message.columns;
       else yield* decoded(decoder?.decode(unpackJournal(message.page), message.callTargets));
@@ -348,7 +350,7 @@ export class QuerySession {
     this.#send({ kind: "started", queryId: this.#queryId, contentType: CONTENT_TYPES[format] });
     for await (const piece of encodeRows(chunks, columns, format)) {
       for (let start = 0; start < piece.length; start += CHUNK_BYTES_MAX) {
-        // The next chunk is made while this one is on its way.
+        // Wait for the previous chunk only here, so that encoding overlaps with sending.
         await this.#whenTaken();
         this.#taken = new Promise<void>((resolve) => {
           this.#wakeChunk = resolve;
@@ -379,12 +381,14 @@ function isIndexed(scan: TableScan): boolean {
 }
 
 /**
- * Returns filters that read whole scopes, so that every row that is read is counted. Returns
- * undefined if neither the statement nor the token is restricted to a list of scopes.
+ * Returns one scan filter per scope that the statement or the access token is restricted to. Whole
+ * scopes are read, so that the row count shows the real cost. Returns undefined if there is no such
+ * list of scopes.
  */
 function scopeFiltersOf(scan: TableScan, limits: ClientView["limits"]) {
   const { filters } = scan;
-  // Rows that fail these conditions would be read, and not counted.
+  // Give up if other conditions apply: rows that fail them would be read without counting towards
+  // the row limit.
   if (sourceTableOf(scan).indexed?.where !== undefined) return undefined;
   if ((limits?.services ?? limits?.keys ?? limits?.anyOf) !== undefined) return undefined;
   const named = filters.flatMap(({ scope }) => scope ?? []);

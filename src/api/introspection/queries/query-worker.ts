@@ -24,7 +24,7 @@ import type { FromQueryProcess, QueryProcessSettings, ToQueryProcess } from "./w
 
 /** The node passes the socket as the descriptor after standard input, output and error. */
 const SOCKET_DESCRIPTOR = 3;
-// The node starts this process with exactly these settings.
+// The cast is safe: the node passes exactly these settings as the process's argument.
 const settings = JSON.parse(process.argv[2] ?? "") as QueryProcessSettings;
 const { folder, serverVersion, isSecret, memoryBytesMax } = settings;
 const watchdog = new Watchdog(settings.processBytesMax);
@@ -53,8 +53,8 @@ const sqlIndex =
         isQuerying: () => watchdog.isWatching,
         keepsPayloads: notSearched === undefined,
         send,
-        // Kill the process: the next one resumes from the index file, which a failed index would
-        // delete.
+        // If memory runs out while statements run, kill the process. The next process resumes from
+        // the SQL index file, whereas a failure of the index would delete that file.
         onMemoryFull: () => runningSessions().length > 0 && watchdog.endForMemory(),
       });
 const lists =
@@ -87,7 +87,7 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGUSR1"])
 operatingSystem.volunteerForKill();
 // A full heap ends the process with a core dump, which must not put keys and contents on the disk.
 if (isSecret) operatingSystem.hideMemoryFromDumps();
-// The first query fails with the same error, and reports it.
+// Ignore a failure to open DuckDB here: the first query fails with the same error, and reports it.
 void openEngine()
   .catch(() => undefined)
   .then(() => {
@@ -146,7 +146,8 @@ async function answer({
     const bytes = await ask().catch(async (error: unknown) => {
       const others = isMemoryFull(error) ? runningSessions() : [];
       if (others.length === 0) throw error;
-      // Lists have priority: cancel the statements that have taken all memory, and retry.
+      // List queries have priority over SQL statements: cancel the statements that have taken all
+      // memory, and retry.
       await Promise.all(others.map((session) => session.cancel(queryMemoryError(memoryBytesMax))));
       return ask();
     });

@@ -25,8 +25,8 @@ export async function readStatement(
 ): Promise<PreparedStatement> {
   const given = [text, Date.now(), view] as const;
   const startMs = cpuMs();
-  // On a busy machine the timeout may pass while the process gets no CPU. Retry here in that case,
-  // since a thread would only add work.
+  // On a busy machine, the timeout may expire while the process gets no CPU. In that case retry on
+  // this thread, since a worker thread would only add work.
   for (let timeout = TURN_MS; cpuMs() - startMs < TURN_MS / 2; timeout *= 2) {
     context["read"] = () => prepareStatement(...given);
     try {

@@ -19,9 +19,9 @@ export interface TableScan {
   readonly filters: readonly ScanFilter[];
   /** The scan may stop after this many rows. If undefined, it reads all rows. */
   readonly rowsMax: number | undefined;
-  /** Numbers of the queues whose rows are needed, or undefined for all queues. */
+  /** The numeric ids of the queues whose rows are needed, or undefined for all queues. */
   readonly queueNumbers: readonly bigint[] | undefined;
-  /** Set for the table of journals. */
+  /** The journal entries that are needed. Set only for a scan of the journal table. */
   readonly entries?: WantedEntries;
 }
 

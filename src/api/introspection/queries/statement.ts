@@ -67,7 +67,8 @@ export function prepareStatement(
   const explained = sql.replace(EXPLAIN, "");
   if (explained !== sql) {
     refuseChanges(explained);
-    // A plan reveals values of all rows, including those outside the token's limits.
+    // A query plan reveals values of all rows, including rows that a restricted access token may
+    // not see.
     if (view.limits !== undefined) {
       throw new QueryError("ROLE_INSUFFICIENT", "EXPLAIN needs a token without limits");
     }

@@ -22,11 +22,14 @@ export const CONTENT_TYPES: Readonly<Record<QueryFormat, string>> = {
   arrow: "application/vnd.apache.arrow.stream",
 };
 
-/** The invocations found so far that wait for something that will never happen. */
+/**
+ * The invocations found so far that are stuck because a restore from backup has lost what they wait
+ * for.
+ */
 export interface LostInvocations {
   /** Concatenated invocation ids of 24 bytes each. */
   readonly ids: Uint8Array;
-  /** Share of the search that is done. */
+  /** The progress of the search, from 0 to 1. */
   readonly part: number;
 }
 
@@ -43,14 +46,16 @@ export type ToQueryProcess =
       readonly question: IndexQuery;
       /** Identifies the client that sent the query. */
       readonly client: string;
-      /** The limits of the client's token. */
+      /** The restrictions of the client's access token. */
       readonly limits?: TokenRestrictions | undefined;
       /**
        * The time of the request by `machineMs`. The process may receive it much later if it is
        * still starting.
        */
       readonly askedAtMs: number;
-      /** Set if the query is about lost invocations. */
+      /**
+       * The invocations that a restore has left stuck. Set if the query filters by `waits:lost`.
+       */
       readonly lost?: LostInvocations | undefined;
     }
   | {
@@ -128,11 +133,11 @@ export interface QueryProcessSettings extends MemoryBudget {
   readonly isSecret: boolean;
   /** False if the operator has disabled the indexing of inputs and results. */
   readonly searchesPayloads: boolean;
-  /** Whether an index in the folder may be used. */
+  /** Whether the process may continue with an existing SQL index file in the folder. */
   readonly mayResume: boolean;
   /**
-   * True if this process replaces another. Lists then wait longer for the index, since clients have
-   * had results from it.
+   * True if this process replaces an earlier query process. List queries then wait longer for the
+   * SQL index, since clients have already had results from it.
    */
   readonly isReplacement: boolean;
 }

@@ -4,7 +4,7 @@ import type { Cell, ColumnType } from "../table.ts";
 /** Converts a cell to the engine's representation, without loading the engine. */
 export function toEngineValue(cell: Cell, type: ColumnType): DuckDBValue | null {
   if (cell === undefined || cell === null) return null;
-  // The classes of the engine have these fields, and the engine reads no others.
+  // Plain objects can stand in for DuckDB's value classes, since DuckDB reads only these fields.
   const plain = (value: object): DuckDBValue => value as DuckDBValue;
   switch (type) {
     case "uint64":
@@ -23,7 +23,7 @@ export function toEngineValue(cell: Cell, type: ColumnType): DuckDBValue | null 
   }
 }
 
-/** A fraction of a millisecond is not shown. */
+/** Converts milliseconds to microseconds, and drops any fraction of a millisecond. */
 function microsOf(cell: Cell): bigint {
   return BigInt(Math.floor(cell as number)) * 1_000n;
 }

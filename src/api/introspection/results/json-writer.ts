@@ -232,7 +232,8 @@ export class JsonWriter {
   /** Moves the current result into a new buffer. */
   #renew(size: number): void {
     const { length } = this;
-    // Not zeroed, and not from the pool: a result may move to another thread with its memory.
+    // Allocate without zeroing, and outside Node's buffer pool, since the buffer may be transferred
+    // to another thread.
     const bytes = new Uint8Array(Buffer.allocUnsafeSlow(size).buffer);
     bytes.set(this.#bytes.subarray(this.#start, this.#end));
     this.#bytes = bytes;

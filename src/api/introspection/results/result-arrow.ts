@@ -66,8 +66,8 @@ export async function* encodeArrow(
   for await (const chunk of chunks) {
     const children = columns.map(({ type }, index) => encode(chunk[index] ?? [], type));
     const rows = make({ type: new Struct(schema.fields), length: chunk[0]?.length, children });
-    // One writer would buffer all batches, so each batch is written as a separate stream whose head
-    // and end are cut off.
+    // A single Arrow writer would buffer all batches. So each batch is written as a separate
+    // stream, from which the schema and the end marker are stripped.
     const batch = streamOf(schema, [rows]).subarray(headSize, -END_SIZE);
     for (const { values } of children)
       if (values?.byteLength > RELEASED_BYTES_MIN) freeBuffer(values);

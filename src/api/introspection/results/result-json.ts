@@ -62,13 +62,19 @@ function writeRow(writer: JsonWriter, fields: readonly Field[], row: number): vo
   writer.ascii("}");
 }
 
-/** Writes the members of one column; a value that is the same as the last one is copied. */
+/**
+ * Writes one column's `"name":value` pair for each row. If a value repeats the previous value, its
+ * encoded bytes are copied.
+ */
 class Field {
   readonly #key: JsonLiteral;
   readonly #write: ValueWriter;
   values: readonly ResultValue[] = [];
   #last: ResultValue;
-  /** The writer, and the offsets in it, of the last member that was written. */
+  /**
+   * The writer that holds the last encoded `"name":value` pair, between the offsets `#from` and
+   * `#to`.
+   */
   #writer: JsonWriter | undefined;
   #from = 0;
   #to = 0;
@@ -85,7 +91,8 @@ class Field {
   }
 
   write(writer: JsonWriter, value: ResultValue): void {
-    // Zero is never copied, because 0 and -0 compare equal but print differently.
+    // Reuse the bytes of a repeated value, except for zero: 0 and -0 compare equal but print
+    // differently.
     if (value === this.#last && value !== 0 && writer === this.#writer) {
       writer.repeat(this.#from, this.#to);
       return;

@@ -7,8 +7,8 @@ import { TextBuffer } from "./text-buffer.ts";
 export const CHUNK_ROWS = 2_048;
 
 /**
- * The memory layout of a column. Tables that are filled for a query have two more forms than the
- * index.
+ * The memory layout of a column. `bytes` and `interval` occur only in tables that are filled for a
+ * query, not in the SQL index.
  */
 export interface BufferedColumn extends Pick<SqlIndexColumn, "words"> {
   readonly form: StoredForm | "bytes" | "interval";
@@ -61,7 +61,7 @@ export class ColumnBuffer {
         this.#view.setUint32(row * 4, Number(cell), true);
         break;
       case "micros":
-        // A fraction of a millisecond is not shown.
+        // Convert to microseconds, and drop any fraction of a millisecond.
         this.#setSafe(row, Math.floor(cell as number) * MICROS_PER_MILLI);
         break;
       case "word":
@@ -75,7 +75,7 @@ export class ColumnBuffer {
         this.#view.setUint8(row, cell === true ? 1 : 0);
         break;
       case "interval":
-        // Months and days, which come first, stay 0.
+        // A DuckDB interval has months, days and then microseconds. Only the microseconds are set.
         this.#setSafe(2 * row + 1, Math.floor(cell as number) * MICROS_PER_MILLI);
     }
   }

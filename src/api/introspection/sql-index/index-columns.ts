@@ -69,9 +69,9 @@ export const SQL_INDEX_COLUMNS: readonly SqlIndexColumn[] = Object.entries(INVOC
 const ALL_ROWS = 2n ** 63n - 1n;
 
 /**
- * Returns SQL for the rows of the index that are within a token's limits. The LIMIT makes the
- * engine apply those limits before a statement's conditions, whose errors could otherwise reveal
- * values of other rows.
+ * Returns SQL for the rows of the SQL index that a restricted access token may see. The LIMIT
+ * clause makes DuckDB apply the restrictions before the statement's own conditions, whose errors
+ * could otherwise reveal values of other rows.
  */
 export function sqlIndexWithin(limits: TokenRestrictions | undefined, from: string): string {
   const within = restrictionsSql(limits);

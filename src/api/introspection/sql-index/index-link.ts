@@ -29,12 +29,12 @@ export interface SqlIndexLinkOptions {
  */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 /**
- * When the node is busier than this, the index build pauses after each stretch of work, for three
- * times as long.
+ * When the event loop's utilization is above this, the build of the SQL index pauses after each
+ * slice of work, for three times the slice's length.
  */
 const BUSY_SHARE = 0.7;
 const REST_MS = 3 * INDEX_WORK_SLICE_MS;
-/** An index ends after that long without queries. */
+/** The node stops maintaining the SQL index after this long without queries. */
 const UNUSED_MS = 7 * 24 * 3_600_000;
 
 /**
@@ -52,7 +52,7 @@ export class SqlIndexLink {
     this.#options = options;
   }
 
-  /** True while changes are collected. */
+  /** True while the node collects changes of invocations for the SQL index. */
   get isFollowing(): boolean {
     return this.#isListening;
   }
@@ -66,7 +66,8 @@ export class SqlIndexLink {
     if (message.kind === "index-request") void this.#answer(message.requestId, message.request);
     else if (message.kind === "index-merged") this.#waitingBytes -= message.byteCount;
     else if (message.kind === "index-saved") {
-      // A failed write stops the process elsewhere, so the error is ignored here.
+      // The error can be ignored here, since other code stops the process when a write to the store
+      // fails.
       this.#options.feed.noteSaved(message.places).catch(() => undefined);
     } else {
       const { reason } = message;
@@ -78,7 +79,10 @@ export class SqlIndexLink {
     }
   }
 
-  /** Tells the feed that there is no index file from which a later process could resume. */
+  /**
+   * Tells the node's feed of invocation changes that there is no SQL index file from which a later
+   * process could resume.
+   */
   forget(): void {
     this.#options.feed.forget().catch(() => undefined);
   }
@@ -129,7 +133,7 @@ export class SqlIndexLink {
       this.#isListening = true;
       const isBehind = () => this.#waitingBytes > WAITING_BYTES_MAX / 2;
       await feed.begin({ onChanges: (bytes) => this.#passOn(bytes), isBehind }, request.isResumed);
-      // The link was closed while the feed started.
+      // Stop the feed again if `close` was called while the feed was starting.
       if (!this.#isListening) feed.end();
     } else if (request.ask === "catch-up") {
       this.keep();

@@ -30,11 +30,14 @@ export type SqlIndexRequest =
 export interface SqlIndexResponse {
   /** The folder of this node's store, or undefined if the store is in memory. */
   readonly directory: string | undefined;
-  /** Partitions whose rows are in that store. */
+  /** Partitions whose rows the index can read directly from this node's store, in `directory`. */
   readonly storedIds: readonly number[];
   /** Partitions whose changes the node sends. */
   readonly partitionIds: readonly number[];
-  /** False if other nodes have more changes of these partitions, and cannot be reached now. */
+  /**
+   * False if other nodes have further changes of the partitions in `partitionIds`, and are
+   * unreachable.
+   */
   readonly isWhole: boolean;
   /** The rows, in the response to an `in-flight` request. */
   readonly rows?: Uint8Array<ArrayBuffer>;

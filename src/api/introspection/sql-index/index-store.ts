@@ -27,20 +27,23 @@ export const SQL_INDEX_TABLE = `${SQL_INDEX}.invocation`;
 const STATES = `${SQL_INDEX}.states`;
 
 /**
- * Internal columns: a key derived from the invocation's id, its partition, bits of `AWAITED`, and
- * the key of its payloads.
+ * Internal columns of the SQL index: a key derived from the invocation's id, its partition, a bit
+ * mask of what it awaits, and its key in the payload table.
  */
 const OWN_COLUMNS = [
   { name: "row_key", form: "uint64", sqlType: "UBIGINT", words: [] },
   { name: "row_partition", form: "uint32", sqlType: "UINTEGER", words: [] },
   { name: "awaits", form: "uint32", sqlType: "UINTEGER", words: [] },
   { name: "payload_key", form: "uint64", sqlType: "UBIGINT", words: [] },
-  // Read from the bytes of the id, so it need not be parsed from the text.
+  // The partition key is taken from the id's bytes, which saves parsing the id's text.
   { name: "partition_key", form: "uint64", sqlType: "UBIGINT", words: [] },
 ] as const;
 const COMPUTED_COLUMNS = SQL_INDEX_COLUMNS.filter(({ name }) => name !== "partition_key");
 const COLUMNS = [...OWN_COLUMNS, ...COMPUTED_COLUMNS];
-/** Ids are random: compressing them saves little, and makes every list unpack all of them. */
+/**
+ * The column definitions for CREATE TABLE. `id` is uncompressed: ids are random, so compression
+ * saves little, and every list query would have to decompress all of them.
+ */
 const DESCRIBED = COLUMNS.map(({ name, sqlType }) => {
   return `"${name}" ${sqlType}${name === "id" ? " USING COMPRESSION uncompressed" : ""}`;
 }).join(", ");
@@ -54,12 +57,12 @@ const FORMAT = 2;
 const ID_BYTES = 24;
 /** An id begins with its partition key; the rest is random, or a digest. */
 const PARTITION_KEY_BYTES = 8;
-/** Rows that were created further apart are removed by different statements. */
+/** The maximum span of creation times that one DELETE statement covers. */
 const GROUP_SPAN_MS = 10 * 60_000;
 const GROUPS_MAX = 8;
 /**
- * Approximate bytes, before compression, of a row, and of a payload character with its share of the
- * signature.
+ * Approximate uncompressed size of a row, in bytes. `CHARACTER_BYTES` is the size of one payload
+ * character, including its share of the Bloom filter.
  */
 const ROW_BYTES = 600;
 const CHARACTER_BYTES = 1.25;
@@ -80,8 +83,8 @@ export class SqlIndexStore {
   readonly payloads: PayloadTable;
   readonly marks = new StateMarks();
   /**
-   * The last batch of payloads before the current read of partitions began. Undefined outside of
-   * such a read.
+   * The number of the last payload batch from before the current scan of partitions. Undefined
+   * while no scan runs.
    */
   #beforeReading: number | undefined;
   /** Rows that were added or removed since the file was written. */
@@ -153,7 +156,8 @@ export class SqlIndexStore {
 
   /** Creates the staging tables for partitions that are read again. */
   async beginReading(): Promise<void> {
-    // Sweep first, since the read may bring dropped invocations back.
+    // Delete the payloads of removed invocations first, since the scan may add those invocations
+    // again.
     await this.payloads.sweep();
     this.#beforeReading = this.payloads.position.batch;
     await this.#connection.run(`CREATE OR REPLACE TABLE ${SQL_INDEX}.found (${DESCRIBED})`);
@@ -163,8 +167,8 @@ export class SqlIndexStore {
   }
 
   /**
-   * Marks rows as outdated. `endReading` removes them, and the read finds them again if they still
-   * exist.
+   * Marks rows as outdated. `endReading` removes them, and the scan of their partition adds them
+   * again if they still exist.
    */
   async addStale(ids: readonly Uint8Array[]): Promise<void> {
     const stale = new RowAppender(await this.#connection.appendTo("stale", SQL_INDEX), KEYS);
@@ -207,9 +211,9 @@ export class SqlIndexStore {
   }
 
   /**
-   * Replaces all rows of the partitions, or only their stale rows, by the scanned rows, sorted by
+   * Finishes a scan of partitions: replaces their rows in the index by the scanned rows, sorted by
    * time.
-   * @param keptIds partitions whose other rows stay
+   * @param keptIds partitions in which only the rows that were marked stale are replaced
    * @param states the log positions that the database has then reached, for the partitions that can
    *   be resumed
    */
@@ -272,8 +276,8 @@ export class SqlIndexStore {
         `DELETE FROM ${STATES} AS old USING (${read}) AS newest(id, place)
          WHERE old.id = newest.id AND old.place < newest.place`,
       );
-      // Do not sweep during a read, which may still find rows of invocations that were removed
-      // meanwhile.
+      // Do not delete obsolete payloads during a scan of partitions, which may still find
+      // invocations that were removed meanwhile.
       if (this.#beforeReading === undefined) await this.payloads.sweep();
     });
     await this.#connection.run(`CHECKPOINT ${SQL_INDEX}`);
@@ -301,7 +305,10 @@ export class SqlIndexStore {
     return quote(`${FORMAT}, ${this.#tableContext.serverVersion}: ${DESCRIBED}; ${payloads}`);
   }
 
-  /** Runs in the transaction of the rows, so a file never claims more than it has. */
+  /**
+   * Records the log position of each partition. Runs in the same transaction as the row changes, so
+   * the saved positions are never ahead of the rows.
+   */
   async #noteStates(states: ReadonlyMap<number, NotedState>): Promise<void> {
     if (states.size === 0) return;
     const rows = [...states].map(
@@ -341,7 +348,7 @@ export class SqlIndexStore {
        FROM ${table} AS old JOIN gone ON ${isGone}`,
     );
     for (const [state, endMs] of removed) {
-      // The index stores no other words.
+      // The cast is safe: the SQL index stores only valid invocation states.
       this.marks.noteRemoved(state as State, endMs === null ? undefined : Number(endMs));
     }
     await this.#connection.run(`DELETE FROM ${table} AS old USING gone WHERE ${isGone}`);

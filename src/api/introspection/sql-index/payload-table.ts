@@ -10,12 +10,18 @@ import {
   signatureRows,
 } from "./signatures.ts";
 
-/** The beginnings of inputs and results in lower case, for searches; joined by `payload_key`. */
+/**
+ * The table for text search, with the beginnings of inputs and results in lower case. It joins the
+ * invocations by `payload_key`.
+ */
 export const PAYLOAD_TABLE = `${SQL_INDEX}.payload`;
-/** Keys whose rows are removed before the file is written. */
+/** The table of obsolete payload keys, whose rows are deleted before the next checkpoint. */
 const DROPPED = `${SQL_INDEX}.dropped`;
 
-/** The engine would choose the same compression, but only after trying all others. */
+/**
+ * The column type for payload text. It names FSST compression, which DuckDB would also choose, but
+ * only after trying all others.
+ */
 const TEXT = "VARCHAR USING COMPRESSION fsst";
 const COLUMNS = [
   { name: "payload_key", form: "uint64", sqlType: "UBIGINT", words: [] },
@@ -27,12 +33,17 @@ const COLUMNS = [
 export const PAYLOAD_COLUMNS = COLUMNS.map(({ name, sqlType }) => `${name} ${sqlType}`).join(", ");
 /** The most characters that are buffered in memory before they are flushed to the table. */
 const UNFLUSHED_CHARACTERS_MAX = 8 * 1024 * 1024;
-/** A block loses its signature when fewer than one in this many of its rows remain. */
+/**
+ * A block of payloads loses its Bloom filter when fewer than one in this many of its rows remain.
+ */
 const THINNED_OUT = 8;
 
 /** A position in the payload table, from which a search continues an earlier one. */
 export interface PayloadPosition {
-  /** Changes whenever rows may have been added out of order. */
+  /**
+   * A version marker of the payload table. It changes whenever rows may have been added out of
+   * batch order.
+   */
   readonly edition: symbol;
   /** All rows of batches up to this one are in the table. */
   readonly batch: number;
@@ -89,7 +100,8 @@ export class PayloadTable {
        FROM ${PAYLOAD_TABLE}`,
     );
     this.#lastBatch = Number(batch ?? 0);
-    // The block that was open stays without a signature.
+    // Start a new block. The block that the previous process was filling stays without a Bloom
+    // filter.
     this.#block.number = Number(block ?? 0) + 1;
     this.#hasDropped = true;
     this.publish();
@@ -172,7 +184,7 @@ export class PayloadTable {
 
   /** Removes the rows, in batches up to `batch`, whose keys `keysSql` selects. */
   async removeUpTo(batch: number, keysSql: string): Promise<void> {
-    // The next sweep removes their signatures.
+    // The next `sweep` removes the Bloom filters of the emptied blocks.
     this.#hasDropped = true;
     await this.#connection.run(
       `DELETE FROM ${PAYLOAD_TABLE} WHERE batch <= ${batch} AND payload_key IN (${keysSql})`,

@@ -13,9 +13,9 @@ export interface PendingRow {
   readonly change: BufferedChange;
   /** True if the table may hold an older version of the row. */
   readonly isStored: boolean;
-  /** The creation time in that older version of the row, or 0 if unknown. */
+  /** The creation time in the version of the row that the table already holds, or 0 if unknown. */
   readonly beforeMs: number;
-  /** The newest of the earlier changes that has the input. */
+  /** The newest superseded change of this row that carries the invocation's input. */
   readonly withInput: RowChange | undefined;
 }
 
@@ -23,15 +23,15 @@ export interface PendingRow {
 export interface TakenChanges {
   readonly rows: readonly PendingRow[];
   /**
-   * By partition. Includes only the partitions that the node reported as complete up to a log
-   * position.
+   * The log position that each partition reaches with these changes. Includes only partitions that
+   * the node has reported as complete up to a position.
    */
   readonly reached: ReadonlyMap<number, NotedState>;
 }
 
 /** Buffers changes until they are merged into the index, and keeps only the newest of each row. */
 export class PendingChanges {
-  /** The keys come from `#slotOf`. Rows stay in the order of their arrival. */
+  /** The pending rows in the order of their arrival, keyed by the id hash from `#slotOf`. */
   #rows = new Map<number, PendingRow>();
   #buffers: Uint8Array[] = [];
   #reached = new Map<number, NotedState>();
@@ -39,8 +39,8 @@ export class PendingChanges {
   /** Bytes of all buffers since the last `take`. */
   byteCount = 0;
   /**
-   * True while rows that are reported as new may already be in the table from a read of their
-   * partition.
+   * True while a row that is reported as new may already be in the table, because a scan of its
+   * partition found it.
    */
   mayRepeat = false;
 
@@ -60,13 +60,14 @@ export class PendingChanges {
       hasFound = true;
       onFound(change);
     });
-    // The receiver of found rows may keep views of them.
+    // Do not free a buffer with scanned rows, since `onFound` may keep views into it.
     if (!hasFound) this.#buffers.push(bytes);
   }
 
   /**
-   * Returns a function that frees the buffers so far; call it when the taken rows are merged. While
-   * other rows still wait, the buffers are left to the garbage collector.
+   * Returns a function that frees the buffers received so far. Call it once the rows from `take`
+   * are merged. If other rows are still pending, it frees nothing and leaves the buffers to the
+   * garbage collector.
    */
   takeBuffers(): () => void {
     const buffers = this.#rows.size === 0 ? this.#buffers : [];
@@ -74,7 +75,10 @@ export class PendingChanges {
     return () => buffers.forEach(freeBuffer);
   }
 
-  /** Returns the partitions whose rows were replaced since the last call. */
+  /**
+   * Returns the partitions that were reset since the last call. Their rows in the index are
+   * invalid, and have to be scanned again.
+   */
   takeResets(): ReadonlySet<number> {
     const resets = this.#resets;
     this.#resets = new Set();
@@ -82,8 +86,8 @@ export class PendingChanges {
   }
 
   /**
-   * Takes the pending changes of the wanted partitions. Changes that follow a reset stay until the
-   * partition is read again, since that read discards everything taken before it.
+   * Takes the pending changes of the wanted partitions. Changes of a partition that was reset stay
+   * pending until it is scanned again, since that scan discards all changes taken before it.
    */
   take(isWanted: (partitionId: number) => boolean): TakenChanges {
     const reached = new Map<number, NotedState>();
@@ -134,7 +138,9 @@ export class PendingChanges {
     this.#rows.set(slot, { change, isStored, beforeMs, withInput });
   }
 
-  /** Returns the hash of the id, or the next number that no other row has. */
+  /**
+   * Returns the map key for a change's row: the hash of its id, with linear probing on collisions.
+   */
   #slotOf(change: BufferedChange): number {
     for (let slot = change.idHash; ; slot++) {
       const row = this.#rows.get(slot);

@@ -28,7 +28,8 @@ export function lowerPlainText(text: Uint8Array): Uint8Array | undefined {
     const word = words[at] as number;
     const unusual = word | ~atLeast(word, SPACE) | within(word, BACKSLASH, BACKSLASH);
     if ((unusual & HIGH_BITS) !== 0) return undefined;
-    // A lower-case letter differs by the bit 0x20, which is the high bit shifted by two.
+    // Set the bit 0x20 in upper-case letters. `within` marks them with the bit 0x80, so shift that
+    // right by two.
     words[at] = word | (within(word, UPPER_A, UPPER_Z) >>> 2);
   }
   slab.usedWords = end;

@@ -5,8 +5,8 @@ import type { Cell } from "../table.ts";
 import { type BufferedColumn, CHUNK_ROWS, ColumnBuffer } from "./column-buffer.ts";
 
 /**
- * `append` flushes after this many bytes of texts and binary values, because only the table's
- * memory is bounded.
+ * `append` flushes after this many bytes of text and binary values, because the memory limit covers
+ * the table but not the appender's buffer.
  */
 const HELD_BYTES_MAX = 8 * 1024 * 1024;
 

@@ -1,7 +1,10 @@
 import type { Failure } from "#core/model/index";
 import type { InvocationRow } from "#runtime/partition/index";
 
-/** Converts an error for display in a cluster with encryption. Only stored errors are encrypted. */
+/**
+ * Converts an invocation's error for display in a cluster with encryption. `isStored` marks an
+ * error from storage; only those are encrypted.
+ */
 export type ShowError = (failure: Failure, isStored: boolean) => Failure;
 
 /** Replaces error messages that would otherwise reach the disk in plain text. */

@@ -15,12 +15,19 @@ const BLOCK_CHARACTERS = 768 * 1024;
  * nearly all blocks.
  */
 const GRAM = 5;
-/** A signature is spread over rows and columns, so a search reads only a small part of it. */
+/**
+ * The 32-bit words of a Bloom filter that one table row holds. A filter is spread over rows and
+ * columns, so that a search reads only a small part of it.
+ */
 const WORDS_PER_ROW = 32;
-/** The 32-bit words of a signature, which has one bit for each result of `bitOf`. */
+/**
+ * The number of 32-bit words in a block's Bloom filter, which has one bit for each result of
+ * `bitOf`.
+ */
 const WORDS = 2 ** 20 / 32;
 /**
- * The most bits of a search text that are tested. More bits would rule out few additional blocks.
+ * The most Bloom filter bits that are tested for a search text. More bits would rule out few
+ * additional blocks.
  */
 const TESTED_MAX = 12;
 
@@ -28,7 +35,10 @@ const NAMES = ["block", "row_count", "slot"].concat(
   Array.from({ length: WORDS_PER_ROW }, (_, word) => `word_${word}`),
 );
 const COLUMNS = NAMES.map(() => ({ form: "uint32", words: [] }) as const);
-/** The words are random, so compression is turned off for them. */
+/**
+ * The column definitions of the Bloom filter table. The filter's bits are random, so they are
+ * stored uncompressed.
+ */
 export const SIGNATURE_COLUMNS = NAMES.map((name) =>
   name.startsWith("word") ? `${name} UINTEGER USING COMPRESSION uncompressed` : `${name} UINTEGER`,
 ).join(", ");
@@ -39,7 +49,8 @@ export function signatureRows(appender: DuckDBAppender): RowAppender {
 }
 
 /**
- * The block that currently receives payloads. It has no signature yet, so every search reads it.
+ * The block that currently receives payloads. It has no Bloom filter in the table yet, so every
+ * search reads it.
  */
 export class OpenPayloadBlock {
   number = 0;
@@ -59,7 +70,7 @@ export class OpenPayloadBlock {
     this.#rowCount++;
   }
 
-  /** Writes the block's signature, and starts the next block. */
+  /** Writes the block's Bloom filter, and starts the next block. */
   seal(rows: RowAppender): void {
     for (let slot = 0; slot < WORDS / WORDS_PER_ROW; slot++) {
       rows.set(0, this.number);
@@ -146,7 +157,7 @@ function nextHash(hash: number, code: number): number {
   return (hash << 7) ^ Math.imul(code, 0x2c1b3c6d);
 }
 
-/** Returns a number of 20 bits. */
+/** Maps a hash to a bit position in the Bloom filter: a 20-bit number. */
 function bitOf(hash: number): number {
   return Math.imul(hash, 0x61c88647) >>> 12;
 }

@@ -9,7 +9,10 @@ export interface SortMemoryBudget {
 
 /** The memory that one invocation takes while the engine sorts it. */
 const ROW_BYTES = 1_000;
-/** Each piece reads all rows again, so a very large index gets larger pieces instead of more. */
+/**
+ * The most time ranges into which a sort is split. Each range scans all rows again, so a very large
+ * index gets larger ranges instead of more.
+ */
 const PIECES_MAX = 12;
 
 /**

@@ -32,8 +32,8 @@ export interface SqlIndexOptions {
   readonly paths: readonly string[];
   readonly tableContext: TableContext;
   /**
-   * Set if contents are encrypted. Up to this many rows, the index stays in memory and includes
-   * error messages. With more rows it moves to a file and omits them.
+   * Set if user data is encrypted on disk. Up to this many rows, the SQL index stays in memory and
+   * includes error messages. With more rows, it moves to a file and omits the messages.
    */
   readonly memoryRowsMax?: number | undefined;
   /** Memory that the engine keeps while no statement runs; the rest is in the file. */
@@ -79,8 +79,8 @@ type FoundRows = Awaited<ReturnType<SqlIndexStore["openFound"]>>;
 /** A merge starts when more changed rows than this are pending. */
 const WAITING_ROWS_MAX = 25_000;
 /**
- * A merge also starts beyond this many pending bytes. The node drops the index at four times as
- * many.
+ * A merge into the index also starts when more bytes of changes than this are pending. At four
+ * times as many, the node discards the index.
  */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
 /**
@@ -89,25 +89,29 @@ const WAITING_BYTES_MAX = 16 * 1024 * 1024;
  */
 const UNWRITTEN_BYTES_MAX = 256 * 1024 * 1024;
 /**
- * The engine keeps two unfinished blocks of each column in memory, and unpacks whole groups of rows
- * to merge them. With its defaults, which are three to four times larger, that exceeds the budget.
+ * Storage options that keep DuckDB within the index's memory budget. DuckDB holds two unfinished
+ * blocks per column in memory, and decompresses whole row groups to merge them. Its default sizes
+ * are three to four times larger.
  */
 const FILE_LAYOUT = "BLOCK_SIZE 65536, ROW_GROUP_SIZE 40960";
-/** The file is written when new rows take this share of the budget. */
+/**
+ * The index is checkpointed to its file when unwritten rows take this fraction of its memory
+ * budget.
+ */
 const UNWRITTEN_SHARE = 3 / 4;
 /**
- * After a checkpoint, cached blocks keep only this share of the budget, so that the next rows fit
- * beside them.
+ * After a checkpoint, cached blocks keep only this fraction of the memory budget, so that the next
+ * rows fit beside them.
  */
 const WRITTEN_SHARE = 1 / 8;
 /**
- * The share of the budget that an idle index keeps. The rest is left to the heap and the buffers of
- * the process.
+ * The fraction of its memory budget that an idle index keeps. The rest is left to the heap and the
+ * buffers of the process.
  */
 const IDLE_SHARE = 1 / 3;
 /** The delay between a use of the index and freeing the memory beyond its budget. */
 const TRIM_MS = 1_000;
-/** The file is written when nothing was merged for that long. */
+/** The index is checkpointed to its file when no change was merged for this long. */
 const IDLE_MS = 30_000;
 const BACKOFF_MS = 30_000;
 /** The number of rows that are read before the build yields to other work. */
@@ -225,7 +229,7 @@ export class SqlIndex {
     if (!(failure instanceof Error && DAMAGED.test(failure.message))) return false;
     const store = this.#store;
     await this.#turns.run(async () => {
-      // Several readers may have detected the same corruption.
+      // Discard the index only once, even if several readers have detected the same corruption.
       if (store !== undefined && this.#store === store) await this.#end(failure);
     });
     return true;
@@ -247,14 +251,16 @@ export class SqlIndex {
   async #catchUp(): Promise<boolean> {
     const store = this.#store ?? (await this.#begin());
     for (;;) {
-      // Attempts cannot be merged before the rows of their partitions are read.
+      // Request the status of running attempts only once some partition is scanned, since it cannot
+      // be merged before the partition's rows exist.
       const answer = await this.#takeChanges(this.#complete.size > 0, () => this.#merge(store));
       if (!answer.isWhole) return false;
       this.#pending.mayRepeat = false;
       for (const partitionId of this.#pending.takeResets()) this.#complete.delete(partitionId);
       const missing = answer.partitionIds.filter((id) => !this.#complete.has(id));
       if (missing.length === 0) break;
-      // A partition may be reset while it is read, so the loop checks again.
+      // A partition's rows may be invalidated again during the scan, so the loop checks once more
+      // afterwards.
       await this.#read(store, new Set(missing), answer);
     }
     await this.#merge(store);
@@ -370,8 +376,8 @@ export class SqlIndex {
         else await this.#request({ ask: "tell-all", partitionId });
         if (!isStored || this.#isFull(store)) await this.#mergeWhileReading(store, result);
       }
-      // Rows that were created during the read may also have been read, so their changes must all
-      // arrive before the read ends.
+      // The scan may have found rows that were created while it ran. Wait for the changes that
+      // announce those rows before the scan ends.
       const merge = () => this.#mergeWhileReading(store, result);
       this.#pending.mayRepeat = !(await this.#takeChanges(false, merge)).isWhole;
     } finally {
@@ -570,7 +576,10 @@ export class SqlIndex {
   }
 }
 
-/** Keeps the newest state of each partition, since changes may be older than the rows read. */
+/**
+ * Records the log positions that merged changes have reached. It keeps the higher position of each
+ * partition, since changes may be older than the scanned rows.
+ */
 function reach({ states }: ReadResult, reached: ReadonlyMap<number, NotedState>): void {
   for (const [partitionId, state] of reached) {
     if (state.index >= (states.get(partitionId)?.index ?? 0)) states.set(partitionId, state);

@@ -1,16 +1,17 @@
 import type { State } from "#core/filter-words/index";
 
 /**
- * A kind of change that a reader can watch: any change among the invocations in a state, only
- * departures from a state, or any change at all. A number comes from `sliceOf`, and means a change
- * among the invocations that ended in that slice of time.
+ * A kind of change to the SQL index that invalidates cached results: any change among the
+ * invocations in a state, only invocations leaving a state, or any change at all. A number is a
+ * time slice from `sliceOf`, and means a change among the invocations that ended in that slice.
  */
 export type StateChange = State | `no longer ${State}` | "any" | number;
 
 /** The length of a slice of time; it divides a minute. */
 export const SLICE_MS = 15_000;
 /**
- * Slice numbers wrap around, which bounds the number of marks. A collision only costs another read.
+ * Time slice numbers wrap around at this count, which bounds the number of version markers. A
+ * collision only invalidates a cached result needlessly.
  */
 const SLICES = 1_009;
 
@@ -27,7 +28,10 @@ export class StateMarks {
   readonly #marks = new Map<StateChange, symbol>();
   readonly #noted = new Set<StateChange>();
 
-  /** Returns the same symbol until such a change is published. */
+  /**
+   * Returns a version marker: a symbol that stays the same until a change of this kind is
+   * published.
+   */
   of(change: StateChange): symbol {
     return this.#marks.get(change) ?? this.#all;
   }
@@ -42,13 +46,15 @@ export class StateMarks {
     this.#noted.add(`no longer ${state}`);
   }
 
-  /** Call this once the noted changes are committed. */
+  /**
+   * Renews the version markers of the recorded changes. Call it once those changes are committed.
+   */
   publish(): void {
     for (const change of this.#noted) this.#marks.set(change, Symbol());
     this.#noted.clear();
   }
 
-  /** Invalidates all marks, for when anything may have changed. */
+  /** Renews all version markers, for when anything may have changed. */
   publishAll(): void {
     this.#all = Symbol();
     this.#marks.clear();

@@ -9,7 +9,8 @@ const HANDLE_WORDS = 4;
 const HANDLE_BYTES = 4 * HANDLE_WORDS;
 const INLINE_BYTES_MAX = 12;
 /**
- * A longer value gets a separate call into the engine, which costs less than copying it once more.
+ * Values up to this length are copied into the shared buffer. A longer value gets its own call into
+ * DuckDB, which costs less than the copy.
  */
 const JOINED_LENGTH_MAX = 1_024;
 /** Up to this length, a loop copies a text faster than native code does. */
@@ -19,11 +20,15 @@ const TWO_TO_32 = 2 ** 32;
 const NO_HANDLE = new ArrayBuffer(HANDLE_BYTES);
 
 /**
- * Collects the texts or bytes of one column. A call into the engine costs more than a short text,
- * so the engine gets all of them joined as one value, and handles that point into it.
+ * Collects the text or binary values of one column. A native call per value would be slow, so
+ * DuckDB gets all values concatenated into one buffer, plus a string descriptor for each value that
+ * points into it.
  */
 export class TextBuffer {
-  /** Until `moveTo`, a handle has the offset in `#joined` instead of an address. */
+  /**
+   * The `duckdb_string_t` of each row. Until `moveTo`, it holds an offset in `#joined` instead of
+   * an address.
+   */
   readonly #handles: Uint32Array<ArrayBuffer>;
   readonly #long = new Map<number, string | Uint8Array>();
   #joined = Buffer.alloc(0);

@@ -26,7 +26,10 @@ const entries = table({
   scan: ({ scanner }, filter) => scanner.invocations(filter),
 });
 
-/** A variant of `entries` that finds invocations by the lock that they hold. */
+/**
+ * A variant of the source table `entries` that, given a service and a key, reads only the
+ * invocation that holds the key's lock.
+ */
 const holders: AnyTable = {
   ...entries,
   name: "lock_holders",
@@ -140,8 +143,8 @@ const CANONICAL_ID: QueueColumn = [
 ];
 
 /**
- * The causes that can block an invocation, in column order: the name in columns, words for the
- * description, and the internal name.
+ * The causes that can block an invocation, in column order. Each has its name in column names, its
+ * wording in column descriptions, and its internal name.
  */
 const CAUSES: readonly (readonly [name: string, words: string, cause: string | undefined])[] = [
   ["invoker_concurrency", "for capacity of the node", "slot"],
@@ -292,9 +295,10 @@ const sysLocks = queueTable({
 });
 
 /**
- * Computes, for each scope in use and each part of its limit keys, how many invocations run, how
- * many the most specific rule allows, and how many wait. For limits that have a coordinator, the
- * slots in use and the blocking rule come from it, through `stet_limit_slots`.
+ * SQL that computes the usage of concurrency limits for each scope in use and each level of its
+ * limit keys: how many invocations run, how many the most specific rule allows, and how many wait.
+ * If a coordinator partition manages a limit, the used slots and the blocking rule come from
+ * `stet_limit_slots`.
  */
 const LIMITS = `
   WITH entry AS (

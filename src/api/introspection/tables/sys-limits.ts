@@ -119,8 +119,8 @@ export const sysLimitHolders = table<LimitHolderRow>({
 type Slots = Pick<LevelUse, "path" | "running" | "cause" | "rule">;
 
 /**
- * An internal table for the queue tables. If limits have coordinators, it has a row even while no
- * level is in use.
+ * An internal table with the used slots of each limit, from which the queue tables read. If
+ * coordinator partitions manage the limits, it has a placeholder row even while no limit is in use.
  */
 export const limitSlots = table<Slots>({
   name: "stet_limit_slots",

@@ -164,8 +164,9 @@ function undone({ number }: KnownAuditPosition, restore: AuditRow): OperatorErro
 }
 
 /**
- * Formats the checkpoint to pass to `--known` later. For a restored log it includes the time of the
- * last restore, so that this restore cannot later explain why the entry is missing.
+ * Formats the last audit entry's number and hash as a checkpoint for a later `--known`. For a
+ * restored log it adds the time of the last restore, so that a later check cannot accept that
+ * restore as the reason for a missing entry.
  */
 function formatCheckpoint(
   { last, restoredAtMs }: CheckResult,

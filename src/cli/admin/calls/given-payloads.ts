@@ -6,7 +6,9 @@ import { usageError } from "../../operator/operator-error.ts";
 import { type InputLimit, nameOfInput, readInput } from "../../read-input.ts";
 import { parseJsonArgument } from "./payloads.ts";
 
-/** In base64, this size just fits into a request to the admin API. */
+/**
+ * Maximum size of an input file. Encoded in base64, it just fits into a request to the admin API.
+ */
 const LIMIT: InputLimit = { mibMax: 23, advice: "Send it to the ingress instead" };
 
 interface PayloadArgument {

@@ -7,7 +7,10 @@ import { readServices } from "../registry.ts";
 
 type RequestContext = Pick<CommandRun, "client" | "note">;
 
-/** The warning to print when the node runs an earlier version. */
+/**
+ * The warning that a node of an earlier version counts only started calls when it checks whether a
+ * deployment is needed.
+ */
 export const STARTED_CALLS_ONLY =
   "This node is not upgraded: it overlooks queued and delayed calls, schedules and subscriptions";
 

@@ -78,7 +78,8 @@ function describeRevision(
 ): string {
   const newest = services.find((each) => each.name === name)?.revision;
   if (newest === undefined) return `revision ${revision}`;
-  // This revision is in a release that is still running, or was rolled back.
+  // A revision above the service's current revision belongs to a gradual release that is still
+  // running, or was rolled back.
   if (newest < revision) return `revision ${revision}, beside revision ${newest}`;
   return newest === revision
     ? `revision ${revision}, the newest`

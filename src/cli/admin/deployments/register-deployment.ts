@@ -113,7 +113,8 @@ async function register(run: CommandRun<RegisterOptions>): Promise<0 | 1> {
   const prompt = `${when}${warning}Register ${run.parameters[0]}${share}?`;
   if (!(await run.agreeTo({ ...plan, expiry, changes }, list, prompt))) return 0;
   const done = await client.call<RegisteredDeployment>("/deployments", { method: "POST", body });
-  // Check again: behind a load balancer, a different node may have handled the dry run.
+  // Check again that the node supports gradual releases: behind a load balancer, a different node
+  // may have handled the dry run.
   if (isGradual && done.release === undefined)
     throw notUpgraded(`${done.id} is registered without a share, and takes all new calls`);
   const state = done.release === undefined ? "new calls go there" : describeStart(done.release);
@@ -123,8 +124,8 @@ async function register(run: CommandRun<RegisterOptions>): Promise<0 | 1> {
 }
 
 /**
- * Warns about services that are no longer confined to their scope. A gradual release has this
- * warning in its notes already.
+ * Warns about services that the new deployment no longer confines to their scope, so that they can
+ * use the streams of other scopes. A gradual release has this warning in its notes already.
  */
 function noteUnconfined(
   run: CommandRun,
@@ -278,8 +279,8 @@ function compare(service: ServiceReply, services: readonly ServiceReply[]): Serv
 }
 
 /**
- * Lists the settings that the new metadata puts in force. During a release, the old deployment's
- * metadata applies to both sides.
+ * Lists the settings that the new deployment's service metadata puts in force. During a gradual
+ * release, the old deployment's metadata applies to both deployments until the promotion.
  */
 function printInForce({ services, release }: RegisteredDeployment): readonly string[] {
   const { inForce } = printReports(services);

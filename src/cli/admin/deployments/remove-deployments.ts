@@ -59,7 +59,8 @@ export function removeDeploymentsCommand(): Command {
       await client.call(path, { method: "DELETE", query });
     }
     run.report({ deployments }, `Removed ${found.map((each) => each.id).join(", ")}`);
-    // An earlier revision may have taken over, and kept the expiry setting of the removed revision.
+    // The service may have fallen back to an earlier revision, and kept the object expiry setting
+    // of the removed revision. Tell the user.
     const expiring = found.flatMap(({ services }) => services.filter(configuresExpiry));
     const names = new Set(expiring.map(({ name }) => name));
     if (needed.length === 0 || names.size === 0) return;

@@ -43,7 +43,10 @@ function listCommand(): Command {
   });
 }
 
-/** The API and the event types call `succeeded` `completed`. */
+/**
+ * The outcomes that an event rule can select. The API and the event types use `completed` for
+ * `succeeded`.
+ */
 const OUTCOMES = ["succeeded", "failed", "paused", "promoted", "rolled-back"];
 const OF_RELEASES = ["promoted", "rolled-back"];
 

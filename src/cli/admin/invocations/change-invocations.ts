@@ -80,7 +80,8 @@ async function change(
   }
   if (chosen.length > FEW_MAX && !given) return changeMany(run, verb, choice);
   const found = verb.name === "restart-as-new" ? await withoutAnswered(run, chosen) : chosen;
-  // If --limit cut the list, the counts would include invocations that are not changed.
+  // Skip the counts by cause if --limit truncated the list, since they would include invocations
+  // that are not changed.
   const isCounted = found.length > UNCOUNTED_MAX && chosen.length < limit;
   const causes = isCounted ? await countByCause(run, wordsOf(choice, verb, found)) : "";
   const list = () =>
@@ -96,8 +97,8 @@ async function change(
 }
 
 /**
- * Leaves out calls that took their result from a group's run if that run is restarted too, since it
- * repeats their work.
+ * Leaves out debounced, batched or singleton calls that took their result from another selected
+ * invocation. Restarting that invocation already repeats their work.
  */
 async function withoutAnswered(
   run: CommandRun,
@@ -114,8 +115,8 @@ async function withoutAnswered(
 }
 
 /**
- * Converts a selection to filter words. The first match shows whether `a/b` meant a handler or a
- * key.
+ * Converts a selection to filter terms. The first matching invocation shows whether `a/b` named a
+ * handler or a key.
  */
 function wordsOf(
   choice: InvocationSelection,

@@ -35,8 +35,8 @@ export async function changeMany(
     verb: verb.name,
     show,
     deployment: options.deployment,
-    // More invocations may match by then, but the total must stay near the number that the user
-    // confirmed.
+    // Cap the operation at twice the number that the user confirmed, since more invocations may
+    // match by the time it runs.
     at_most: matching * 2,
     per_second: perSecond,
   };

@@ -45,7 +45,8 @@ export function describeInvocationCommand(): Command {
     async (run) => {
       const found = await findInvocation(run);
       const view = await run.client.find<InvocationView>(urlPath`/stet/invocations/${found.id}`);
-      // SQL reports `ingress` as the caller of a handler that runs because its object expires.
+      // For a handler that runs because its object expires, SQL reports `ingress` as the caller.
+      // Show `expiry` instead.
       const row = view?.came_by === "expiry" ? { ...found, invoked_by: "expiry" } : found;
       const { holds = [], waiting_for = [] } = view ?? {};
       const holders = waiting_for.flatMap((wait) =>

@@ -6,8 +6,8 @@ export interface InvocationAction {
   readonly alias?: string;
   readonly description: string;
   /**
-   * The SQL condition for the stored statuses that the action applies to. `words` is the equivalent
-   * filter.
+   * The SQL condition for the statuses that the action applies to. `words` has the same condition
+   * in the list filter syntax.
    */
   readonly statuses: string;
   readonly words: string;

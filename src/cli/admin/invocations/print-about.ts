@@ -23,8 +23,8 @@ export function shorten(text: string): string {
 }
 
 /**
- * Removes the truncated payloads from a row. In the JSON output of commands, `input` and `result`
- * hold whole payloads.
+ * Removes the truncated previews of input and result from a row, since those fields hold whole
+ * payloads in the JSON output of commands.
  */
 export function withoutPreviews({ input, result, found, ...row }: ListedInvocation) {
   return row;

@@ -54,8 +54,8 @@ export async function explainInvocations(
       const { state = stateOfStatus(status), reason = "" } = known.get(id) ?? {};
       const holder =
         status === "pending" ? holders.get(instanceOf({ service, key, scope })) : undefined;
-      // The sentence names the holder by its target. Append its ID, which commands take as an
-      // argument.
+      // The explanation names the lock's holder only by its target. Append the holder's ID, which
+      // commands take as an argument.
       const end = holder && `: ${holder.invocation_id}`;
       return [id, { state, reason: end ? `${reason.replace(/\.$/, "")}${end}` : reason }];
     }),

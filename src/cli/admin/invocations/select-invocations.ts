@@ -66,7 +66,10 @@ function within(show: string, scope: ScopeChoice): string {
   return [show, ...scopeWords(scope)].join(" ");
 }
 
-/** Returns filter words for each possible meaning of a query. */
+/**
+ * Returns one list filter for each possible meaning of a query: in `a/b`, `b` may be a handler or a
+ * key.
+ */
 export function filtersOfSelection({
   query,
   scope,
@@ -78,7 +81,9 @@ async function isNoService(name: string, client: AdminClient): Promise<boolean> 
   return (await client.find(urlPath`/services/${name}`)) === undefined;
 }
 
-/** Returns up to `limit` selected invocations that the verb applies to. */
+/**
+ * Returns up to `limit` selected invocations that the action, such as cancel or purge, applies to.
+ */
 export async function findSelected(
   run: Pick<CommandRun, "client" | "environment" | "note">,
   {

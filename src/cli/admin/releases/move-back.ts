@@ -111,7 +111,7 @@ function printMoves(
   listed: readonly InvocationMove[],
 ): string {
   if (all.length === 0) return `No invocation is left on ${id}`;
-  // Rows with a reason need attention, so list them first.
+  // List first the invocations with a `reason`, since they need the operator's attention.
   const rows = listed
     .toSorted((left, right) => Number(!left.reason) - Number(!right.reason))
     .slice(0, ROWS_MAX)

@@ -67,8 +67,8 @@ export function printRelease(run: CommandRun, release: ReleaseReply): string {
 }
 
 /**
- * Prints the statistics for the current share. For a finished release, prints the statistics that
- * Stet based its decision on.
+ * Prints a gradual release's statistics at its current traffic share. For a finished release,
+ * prints the statistics that Stet based its decision on.
  */
 export function printReleaseStats(run: CommandRun, { figures, history }: ReleaseReply): string {
   const all: readonly ReleaseFigures[] = figures ?? [history.at(-1)?.figures ?? []].flat();

@@ -16,8 +16,8 @@ import { printReleaseStats } from "./show-releases.ts";
 
 const POLL_MS = 1_000;
 /**
- * Without a terminal, a line is printed this often. That also keeps a CI system from ending the job
- * as silent.
+ * Without a terminal, a progress line is printed this often. That also keeps a CI system from
+ * killing the job for lack of output.
  */
 const LINE_MS = 30_000;
 /** Maximum width of the status line, which cannot be overwritten if it wraps. */
@@ -79,8 +79,8 @@ async function follow(run: CommandRun, timeoutMs: number): Promise<ReleaseReply>
 }
 
 /**
- * Finds the previous release of a deployment that was registered again between two polls, which
- * means that release has ended.
+ * Finds the ended gradual release that the command was waiting for, after another release of the
+ * same deployment has begun between two polls.
  */
 async function findEnded(run: CommandRun, { deployment_id: id, history }: ReleaseReply) {
   const ended = (await readReleases(run)).find(

@@ -2,8 +2,8 @@ import type { SlotHolder } from "#core/api-types/limit-usage";
 import type { CommandRun } from "../../command.ts";
 
 /**
- * Returns a blank line and a table of the holders of each level's slots, or nothing if there are no
- * holders.
+ * Returns a blank line and a table of the invocations that hold the slots of each limit, or nothing
+ * if there are none.
  */
 export function printHolders(
   holders: readonly (readonly [level: string, holder: SlotHolder])[],

@@ -22,7 +22,8 @@ export interface RuleRow extends RuleDefinition {
 const COLUMNS = "pattern, concurrency, description, disabled, version, last_modified";
 
 /**
- * Returns all rules, or the rule with a pattern. Patterns are returned as written, without hashing.
+ * Returns all rules, or only the rule with this pattern. Patterns are returned as the user wrote
+ * them, not in their hashed form.
  * @returns also whether the server is of an earlier version, which supports only concurrency limits
  */
 export async function readRules(

@@ -208,8 +208,8 @@ async function tryRules(run: CommandRun, body: object): Promise<WrittenRules> {
 }
 
 /**
- * Prefers Restate's route, which all server versions have. That route refuses patterns that need
- * hashing.
+ * Returns the API path for setting a rule. It prefers Restate's path, which all server versions
+ * have, but which refuses patterns that have to be stored as a hash.
  */
 function routeOf(pattern: string): string {
   return hashPattern(pattern) === pattern ? "/limits/rules" : "/stet/rules";

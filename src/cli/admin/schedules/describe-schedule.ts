@@ -17,7 +17,7 @@ export function listSchedules(schedules: readonly ScheduleReply[], { times }: Pr
       when,
       times.at(next ?? undefined),
       last && `${last.outcome} ${times.at(last.at)}`,
-      // Drop the next time from the sentence, since it has its own column.
+      // Drop the next run time from the status sentence, since the table has a column for it.
       sentence.replace(/(^|, )next at \S+$/, "") || state,
     ]),
   );

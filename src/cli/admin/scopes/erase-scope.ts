@@ -21,8 +21,8 @@ import {
 } from "./scope-data.ts";
 
 /**
- * Calls in flight may add data, so erasing takes several rounds. More rounds would only chase a
- * scope that is still in use.
+ * The most passes that erasing makes, since calls in flight may add data. More passes would not
+ * help with a scope that is still in use.
  */
 const ROUNDS_MAX = 3;
 const ROWS_AT_ONCE = 10_000;

@@ -13,7 +13,10 @@ import { fromScope, hasLimitedToken, hasStreams, printCounts, schedulesOf } from
 
 /** The admin API returns the payloads of at most this many invocations per request. */
 const INVOCATIONS_AT_ONCE = 100;
-/** This is large because each query for IDs may scan all invocations of the scope. */
+/**
+ * The number of invocation IDs per query. It is large because each query may scan all invocations
+ * of the scope.
+ */
 const IDS_AT_ONCE = 50_000;
 const JOURNAL_COLUMNS = "id, index, entry_type, name, appended_at, payload_utf8, entry_json";
 const PROGRESS_EVERY = 1_000;
@@ -26,8 +29,8 @@ export function exportScopeCommand(): Command {
   return withAction<{ readonly force?: true }>(command, async (run) => {
     const [given = "", path = ""] = run.parameters;
     const scope = checkScope(given);
-    // Fail early: the node refuses this query for a role that would get rows without their
-    // payloads.
+    // Fail early if the token's role may not read payloads: the node refuses this empty query for
+    // such a role.
     await run.client.query("SELECT value FROM state LIMIT 0");
     const isLimited = await hasLimitedToken(run.client);
     const file = new ExportFile(path, run.options.force === true);

@@ -79,8 +79,8 @@ export async function hasStreams(client: AdminClient, scope: string): Promise<bo
 }
 
 /**
- * Whether the token has limits. SQL silently omits the rows that such a token may not see, so this
- * probes the list of operations, which refuses it.
+ * Whether the access token is restricted. SQL silently omits the rows that such a token may not
+ * see, so this requests the list of bulk operations, which the server refuses to restricted tokens.
  */
 export async function hasLimitedToken(client: AdminClient): Promise<boolean> {
   try {

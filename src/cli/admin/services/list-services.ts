@@ -66,7 +66,8 @@ export function describeServiceCommand(): Command {
       const own = each.services.find(({ name }) => name === service.name);
       return own === undefined || each.id === deployment.id ? [] : [{ ...each, own }];
     });
-    // A revision above the service's own can only belong to a release that was not promoted.
+    // A revision above the service's current revision can only belong to a gradual release that was
+    // not promoted.
     const older = others.filter(({ own }) => own.revision <= service.revision);
     const newer = others.filter(({ own }) => own.revision > service.revision);
     const lists = { older_deployments: older, newer_deployments: newer };

@@ -119,7 +119,8 @@ async function applyChanges(
   run.show(run.table(["SETTING", "NOW", "THEN"], rows));
   await run.confirm(`${warning}Change ${service.name}?`);
   const changed = await run.client.call<ServiceReply>(path, { method: "PATCH", body });
-  // A server that supports a text setting returns it once it is set, even if it is empty.
+  // Detect text settings that a server of an earlier version has ignored. A server that supports
+  // such a setting returns it once it is set, even if it is empty.
   const ignored = SERVICE_SETTINGS.filter(
     ({ name, type }) => type === "text" && name in body && changed[name] === undefined,
   );

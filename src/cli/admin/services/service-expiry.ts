@@ -45,7 +45,7 @@ async function countOn(
 }
 
 /**
- * Completes and prints the expiry forecasts of a dry run.
+ * Finishes counting how many objects a dry run's change would expire, and prints these forecasts.
  * @returns the forecasts, and a warning to put before the prompt, which is empty unless state would
  *   expire immediately
  */
@@ -86,7 +86,7 @@ export async function noteExpiry(
   run: CommandRun,
   { service, key, scope }: Record<"service" | "key", string> & { scope?: string | undefined },
 ): Promise<void> {
-  // A key such as `..` cannot be part of a URL path.
+  // Skip keys such as `..`, which cannot be part of the request's URL path.
   if (!isSegment(key) || !configuresExpiry(await readService(run.client, service))) return;
   const query = { preview: 0, ...(scope !== undefined && { scope }) };
   const path = urlPath`/stet/objects/${service}/${key}`;

@@ -71,8 +71,8 @@ async function showStatus(run: CommandRun<StatusOptions>): Promise<0> {
     held_by: holders.get(instanceOf({ scope: undefined, ...row })),
   }));
   const invocations = recent.map((row) => ({ ...row, ...explained.get(row.id) }));
-  // Use the summary for tables: SQL reports an invocation as running until it is suspended, even
-  // while it only waits.
+  // Take the counts for the printed table from the server's summary. SQL reports an invocation as
+  // running until it is suspended, even while it only waits.
   const summary = options.json === true ? undefined : await client.find<Summary>("/stet/summary");
   const stateOf = await findHolderStates(run, summary === undefined ? [] : [...holders.values()]);
   run.report({ services: withCounts(services, counts), keys: held, invocations }, () => {

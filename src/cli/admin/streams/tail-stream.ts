@@ -113,8 +113,8 @@ function printAsJson(message: ShownMessage, isJson: boolean): string {
 }
 
 /**
- * Formats a message or a reset. The reset line is unambiguous: it is not valid JSON, and only JSON
- * streams have resets.
+ * Formats a stream message, or a reset that retracts the last messages. The reset line cannot be
+ * mistaken for a message: it is not valid JSON, and only JSON streams have resets.
  */
 function printForPeople({ text, base64, drop }: ShownMessage): string {
   if (drop === undefined) return text?.replace(/\r?\n$/, "") ?? `base64:${base64}`;

@@ -62,7 +62,7 @@ async function findServices(run: CommandRun): Promise<readonly UpgradedService[]
     return (await run.cluster.call<UpgradePlan>("cluster.upgradePlan")).services;
   } catch (error) {
     const { code, message } = error as OperatorError;
-    // The next request would fail in the same way.
+    // Rethrow these errors, since the upgrade request would fail in the same way.
     if (code === "UNREACHABLE" || code === "NOT_PROVISIONED") throw error;
     run.terminal.note(`Could not look for metadata that will begin to apply: ${message}`);
     return undefined;

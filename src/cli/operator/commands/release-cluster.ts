@@ -11,7 +11,7 @@ import type { OperatorError } from "../operator-error.ts";
 
 /** Maximum number of invocation ids in the output. `stet invocations list` shows all of them. */
 const NAMED_MAX = 3;
-/** Interval for polling the search for lost calls. */
+/** Interval for polling the cluster's search for calls that a restore has lost. */
 const PAUSE_MS = 500;
 
 const EXPLANATION = `
@@ -77,8 +77,8 @@ function findHeld({ cluster }: CommandRun): Promise<ClusterResumeReply> {
 }
 
 /**
- * Waits until the search for lost calls has finished. If the search fails, this only warns and
- * returns undefined, so that the command still succeeds.
+ * Waits until the cluster has finished its search for calls that a restore has lost. If the search
+ * fails, this only warns and returns undefined, so that the command still succeeds.
  */
 async function findLost(run: CommandRun): Promise<RestoreReply | undefined> {
   const { cluster, terminal, environment } = run;

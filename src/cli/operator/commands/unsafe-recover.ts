@@ -153,8 +153,8 @@ function choose(
 }
 
 /**
- * Creates the error for metadata without a leader. It must be recovered first, since recovering a
- * partition changes the partition table.
+ * Creates the error for a metadata Raft group that has no leader. That group must be recovered
+ * first, since recovering a partition changes the partition table.
  */
 function withoutMetadata(nodes: readonly NodeReply[], lost: readonly number[]): OperatorError {
   return new OperatorError("METADATA_LOST", "The metadata has no leader, and comes first", {

@@ -3,9 +3,15 @@ import { IS_COMPRESSED, IS_CONTROL, IS_TRANSACTIONAL, Reader } from "@platformat
 import { DECOMPRESSORS } from "./decompress.ts";
 import type { PartitionFetchResponse } from "./fetch-response.ts";
 
-/** A slice ends once its weight reaches this, which bounds the time that it takes to read. */
+/**
+ * Size at which a slice (the records returned in one step) ends, including a fixed overhead per
+ * record. It bounds the time that reading a slice takes.
+ */
 export const SLICE_BYTES = 1024 * 1024;
-/** The fixed overhead, in bytes, that each batch, record and header adds to a slice's weight. */
+/**
+ * The fixed overhead, in bytes, that each batch, record and header adds to the size of a slice of
+ * records.
+ */
 const WEIGHTS = { batch: 512, record: 512, header: 128 };
 /**
  * One more header than a call may have, so that an oversized record is refused without parsing
@@ -32,7 +38,10 @@ export interface RecordSlice {
   readonly records: readonly KafkaRecord[];
   /** The offset after these records and any that were skipped. */
   readonly nextOffset: number;
-  /** The weight of the records, plus that of the batches that were decompressed for them. */
+  /**
+   * The size of the records plus that of the batches decompressed for them, including fixed
+   * overheads.
+   */
   readonly bytes: number;
 }
 
@@ -56,7 +65,7 @@ interface OpenBatch {
 
 /**
  * Reads the record batches that one fetch returned for one partition. Batches stay compressed until
- * they are reached, and records are returned in slices of bounded weight, which limits memory and
+ * they are reached, and records are returned in slices of bounded size, which limits memory and
  * time on the event loop. Control batches and the batches of aborted transactions are skipped.
  */
 export class BatchReader {
@@ -80,8 +89,8 @@ export class BatchReader {
   }
 
   /**
-   * Whether the next slice continues a batch that is already decompressed. Such a slice opens no
-   * other batch.
+   * Whether a decompressed batch still has unread records. If so, the next slice reads only from
+   * that batch.
    */
   get isInBatch(): boolean {
     return this.#open !== undefined;
@@ -91,7 +100,10 @@ export class BatchReader {
     return this.#open === undefined && this.#peek() === undefined;
   }
 
-  /** @throws UnreadableBatchError */
+  /**
+   * Returns the next slice of records, decompressing batches as needed.
+   * @throws UnreadableBatchError
+   */
   async next(): Promise<RecordSlice> {
     const records: KafkaRecord[] = [];
     const [opensBatches, from] = [!this.isInBatch, this.#nextOffset];
@@ -151,7 +163,7 @@ export class BatchReader {
     throw new UnreadableBatchError(batch, problem);
   }
 
-  /** Reads one record, and returns its weight. */
+  /** Reads one record, and returns its size including fixed overheads. */
   #read(open: OpenBatch, records: KafkaRecord[]): number {
     const start = open.records.position;
     let record: KafkaRecord;

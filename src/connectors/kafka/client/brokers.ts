@@ -93,7 +93,10 @@ export class Brokers {
     return this.#wire.versionOf(address, name);
   }
 
-  /** @throws UnknownTopicError */
+  /**
+   * Fetches a topic's metadata: its id and its partitions' leaders.
+   * @throws UnknownTopicError
+   */
   async describe(name: string): Promise<TopicMetadata> {
     const { brokers, topics, clusterId } = await this.askAny((address) =>
       this.askLeniently(address, "Metadata", [name], false, false),

@@ -43,7 +43,8 @@ export async function openBrokers(
 ): Promise<Brokers> {
   const protocol = choiceOf(properties, "security.protocol");
   const bootstrap = bootstrapOf(properties);
-  // Clusters from the configuration skip the address rules, since the same operator writes both.
+  // Kafka clusters from the node's configuration are exempt from its outbound address rules, since
+  // the same operator writes both.
   const admit = async (host: string) => {
     if (!isConfigured && outbound.addresses.areStrict) await requireAllowed(host, outbound);
   };

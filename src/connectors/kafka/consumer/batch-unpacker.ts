@@ -29,8 +29,8 @@ export class BatchUnpacker {
       const first = await this.#turns.run(() => this.#open(batches));
       try {
         yield first;
-        // These slices bypass the semaphore: their batch's memory is already counted, and only
-        // reading them frees it.
+        // Read the rest of a decompressed batch without the semaphore: the batch's memory is
+        // already counted, and is freed only once the batch is read.
         while (batches.isInBatch) yield await this.#read(batches);
       } finally {
         this.#usedBytes -= first.bytes;
@@ -55,7 +55,8 @@ export class BatchUnpacker {
       await sleep(this.#scheduler, 0);
       this.#busyBytes = 0;
     }
-    // Count a full slice in advance, because a batch that fails takes time too.
+    // Count a full slice toward the next event-loop yield in advance, because a read that throws
+    // takes time too.
     this.#busyBytes += SLICE_BYTES;
     const slice = await batches.next();
     this.#busyBytes += slice.bytes - SLICE_BYTES;

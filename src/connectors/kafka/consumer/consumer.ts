@@ -27,8 +27,8 @@ const HANDOVER_MS = 2_000;
 /** Maximum time that a stopping consumer spends on its last commit and on leaving the group. */
 const SHUTDOWN_TIMEOUT_MS = 3_000;
 /**
- * Storing a new position or pausing the subscription stops this consumer. If it is still running
- * after this time, it tries again.
+ * Time that the consumer waits to be stopped after it has stored a new position or paused the
+ * subscription. If it is still running then, it tries again.
  */
 const RESTART_WAIT_MS = 5_000;
 /**
@@ -207,8 +207,8 @@ export class Consumer implements RunningSource {
         await group.commit(topic, new Map(moved), commitMetadataOf(subscription));
       committed = offsets;
     };
-    // Commit the start offsets first, so that the next reader does not start after records that are
-    // only partly durable.
+    // Commit the start offsets before reading. Otherwise the next reader could start after Kafka
+    // records of which only some are durable.
     await commit();
     for (const [partition, { movedFrom: from, offset: to }] of positions) {
       if (from === undefined) continue;
@@ -234,7 +234,8 @@ export class Consumer implements RunningSource {
       }
     } finally {
       const stopped = reader.stop();
-      // Report the exact positions: the next reader needs them if it finds a different topic.
+      // Report the final positions to Stet's partitions. The next reader needs them if the topic is
+      // recreated or replaced by a copy.
       const left = stopped.then(() =>
         Promise.all(reachedPositions().map((each) => intake.leave(...each))),
       );

@@ -11,8 +11,8 @@ import {
 import { offsetsAt, type SubscriptionClient, scanPartition } from "./subscription-client.ts";
 
 /**
- * Limits of a search in one partition. The search starts at the first record that is not older than
- * the record it looks for.
+ * Limits on the search for a known record in one partition of a copied topic. The search starts at
+ * that record's timestamp.
  */
 const SEARCH = { recordsMax: 200_000, bytesMax: 128 * 1024 * 1024 };
 /**

@@ -5,15 +5,18 @@
 import type { Subscription } from "#connectors/subscriptions/source";
 import { NO_TOPIC_ID, type TopicMetadata } from "../client/brokers.ts";
 
-/** The `identity` of a subscription. */
+/**
+ * Identifies the Kafka cluster and topic that a subscription's offsets belong to. It is stored as
+ * the subscription's `identity`.
+ */
 export type TopicIdentity = {
   /** The id of the Kafka cluster, or empty if it is unknown. */
   readonly cluster: string;
   /** The id of the topic, or empty while the topic does not exist. */
   readonly topic: string;
   /**
-   * The id that the stream names contain. It is set only if the topic got its id after it was first
-   * read.
+   * The topic id to use in stream names (`partition@id`) in place of `topic`. Set only if the topic
+   * got its id after it was first read.
    */
   readonly streams?: string;
 };
@@ -35,7 +38,10 @@ export function hasPositionIn(subscription: Identified, { id, clusterId }: Topic
   return topic !== "" && (id === NO_TOPIC_ID ? clusterId === cluster : id === topic);
 }
 
-/** Returns the topic id that the subscription's stream names contain. */
+/**
+ * Returns the topic id that the subscription uses in its stream names, which have the form
+ * `partition@id`.
+ */
 export function streamIdOf(subscription: Identified): string {
   const { topic = "", streams = topic } = identityOf(subscription) ?? {};
   return streams;
@@ -66,8 +72,8 @@ export function commitMetadataOf(subscription: Subscription): string {
 }
 
 /**
- * Returns the stream id in a commit's metadata, or undefined if this subscription did not make the
- * commit.
+ * Returns the topic id that Stet wrote into an offset commit's metadata, or undefined if this
+ * subscription did not make the commit.
  */
 export function streamIdOfCommit({ id }: Subscription, metadata: string): string | undefined {
   return metadata.startsWith(`stet ${id} `) ? metadata.split(" ").at(-1) : undefined;

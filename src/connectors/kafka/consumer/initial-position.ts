@@ -47,8 +47,8 @@ export async function positionAtEnd(
     const offsets = await retried(link, async () => {
       return offsetsAt(link, await link.brokers.describe(name), LATEST);
     });
-    // Readers query the group's offsets too, but nodes of format 4 would prefer stored end offsets
-    // to them.
+    // Store the group's committed offsets as the start offsets. Readers query them too, but older
+    // nodes (format 4) would prefer stored end offsets.
     const commits = await retried(link, () => link.group.committed(topic)).catch(() => []);
     for (const [partition, { offset }] of commits) offsets.set(partition, offset);
     const identity = identify(topic);

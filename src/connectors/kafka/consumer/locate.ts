@@ -38,7 +38,10 @@ export interface LocatedPosition extends SubscriptionPosition {
 /** The commits, streams and topic that a subscription has used so far. */
 export interface SubscriptionHistory {
   readonly commits: ReadonlyMap<number, OffsetCommit>;
-  /** All streams that were read or given a start offset, in any topic. */
+  /**
+   * The names (`partition@topicId`) of all Kafka partitions that were read or given a start offset,
+   * in any topic.
+   */
   readonly streams: readonly string[];
   /** The topic that was read last, if it differs from the current one. */
   readonly former: TopicIdentity | undefined;
@@ -58,7 +61,8 @@ export async function findHistory(
   const streams = [...Object.keys(subscription.startOffsets), ...read];
   const ids = streams.map(idOfStream);
   const identity = identityOf(subscription);
-  // Nodes of format 4 read a topic without storing its identity.
+  // Check the stream names too, since older nodes (format 4) read a topic without storing its
+  // identity.
   const isRead = ids.includes(topic.id) && (topic.id !== NO_TOPIC_ID || !identity?.topic);
   const last = committed.map(idOfStream).find((id) => ids.includes(id)) ?? ids.at(-1);
   const before = identity?.topic ? identity : last && { cluster: "", topic: last };
@@ -103,7 +107,8 @@ async function adopt(
   const kept = Object.entries(subscription.startOffsets).filter(
     ([stream]) => idOfStream(stream) === topic.id,
   );
-  // In these cases, all records were written after the subscription's creation or its last seek.
+  // If the subscription already knew this Kafka cluster or has start offsets in this topic, all
+  // records were written after its creation or its last seek.
   const isAllNew = before?.cluster === topic.clusterId || kept.length > 0;
   const isFresh = streams.length === 0 && subscription.restoredIn === undefined;
   const firsts = await offsetsAt(link, topic, EARLIEST);
@@ -119,8 +124,8 @@ async function adopt(
     if (known || isAllNew || startsEarliest(link)) continue;
     note = "The ends of partitions at the creation of the subscription were found by record times";
     const offset = await findEndAtCreation(link, topic, partition);
-    // If other partitions were already read, this one may have been added since, and its timestamps
-    // prove nothing.
+    // If other Kafka partitions were already read, this partition may have been added since, so its
+    // record timestamps cannot locate the start.
     if (offset === undefined || (streams.length > 0 && offset !== firsts.get(partition))) {
       unknown.push(partition);
     } else if (offset > 0) starts.set(partition, offset);
@@ -182,8 +187,8 @@ async function move(
   const read = streams.filter((stream) => idOfStream(stream) === streamIdOf(before));
   const count = Math.max(0, ...read.map((stream) => Number.parseInt(stream, 10) + 1));
   for (const { partition, formerOffset, first, end, groupOffset } of all) {
-    // A partition that the former topic lacked may hold records from other partitions of the former
-    // topic, so it does not count as unread.
+    // In a copied topic, read an unread partition from its start only if the former topic had it
+    // too. An additional partition may hold records from other partitions of the former topic.
     const isUnread = (isCopy && partition < count) || (count === 0 && startsEarliest(link));
     if (formerOffset === 0 && (isUnread || first === end || groupOffset === first)) {
       starts.set(partition, first);

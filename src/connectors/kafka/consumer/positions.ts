@@ -23,7 +23,10 @@ export interface PartitionStart {
   readonly fingerprint?: RecordFingerprint | undefined;
   /** True if there is no other record between the fingerprinted record and `offset`. */
   readonly isAtFingerprint?: boolean;
-  /** Stet's own offset, if another program has moved the group's offset ahead of it. */
+  /**
+   * The offset that Stet had reached. Set only if another program has moved the consumer group's
+   * offset ahead of it.
+   */
   readonly movedFrom?: number | undefined;
 }
 
@@ -54,8 +57,8 @@ export async function findPositions(
   partitions: readonly number[] = partitionsOf(topic),
 ): Promise<Map<number, PartitionStart>> {
   const { subscription, group, progress } = link;
-  // Read the commits first: a reader that is still running commits only what Stet's partitions
-  // already have.
+  // Read the group's commits before Stet's own progress, so that a reader that is still running
+  // cannot make the commits appear ahead of it.
   const commits = await group.committed(topic);
   const positions = new Map<number, PartitionStart>();
   for (const [partition, standing] of await findStreamProgress(
@@ -66,7 +69,8 @@ export async function findPositions(
     const position = positionOf(subscription, partition, standing, commits.get(partition));
     if (position !== undefined) positions.set(partition, position);
   }
-  // These partitions start at 0, or were added after the subscription's position was stored.
+  // Kafka partitions without a known position start at their earliest offset. Their start offset
+  // was 0, or they were added after the subscription's position was stored.
   const others = partitions.filter((partition) => !positions.has(partition));
   for (const [partition, offset] of await offsetsAt(link, topic, EARLIEST, others)) {
     positions.set(partition, { offset });
@@ -91,8 +95,8 @@ export function positionOf(
     const offset = own ?? others ?? subscription.startOffsets[streamOf(subscription, partition)];
     return offset === undefined ? undefined : { offset };
   }
-  // Even Stet's own commit is too far ahead if its partitions have lost calls, such as on an old
-  // copy of a disk.
+  // Ignore Stet's own Kafka commit if it is beyond the calls that Stet has stored. Stet has then
+  // lost calls, for example by running from an old copy of a disk.
   const reached = Math.max(resumeOffset, own !== undefined && own <= highestOffset + 1 ? own : 0);
   const offset = Math.max(reached, others ?? 0);
   return {
@@ -104,9 +108,9 @@ export function positionOf(
 }
 
 /**
- * Returns whether another program's commit counts. It counts in the group and topic with which the
- * subscription began, so that Stet can take over a group from other consumers. It does not count
- * after a seek or a restore.
+ * Returns whether to honor an offset that another program committed. It is honored only in the
+ * consumer group and topic with which the subscription began, so that Stet can take over from other
+ * consumers, and never after a seek or a restore.
  */
 function follows(subscription: Subscription, commit: OffsetCommit | undefined): boolean {
   if (subscription.generation > 1 || subscription.restoredIn !== undefined) return false;

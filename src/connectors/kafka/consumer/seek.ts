@@ -13,7 +13,10 @@ import { findHistory, type LocatedPosition, locate } from "./locate.ts";
 import { findPositions } from "./positions.ts";
 import { offsetsAt, partitionsOf, type SubscriptionClient } from "./subscription-client.ts";
 
-/** A stream name for seeks that selects all partitions whose position an operator has to choose. */
+/**
+ * A special stream name in a seek request. It selects all Kafka partitions in which the
+ * subscription's position is unknown.
+ */
 export const UNKNOWN_STREAM = "unknown";
 
 export async function seek(
@@ -22,8 +25,8 @@ export async function seek(
   { to, stream }: SeekTarget,
 ): Promise<SubscriptionPosition> {
   const all = partitionsOf(topic);
-  // Seeking all streams must work even while Stet's partitions refuse the subscription, so it does
-  // not query them.
+  // A seek of all Kafka partitions does not query Stet's partitions, so that it works even while
+  // they refuse the subscription.
   if (stream === undefined) {
     const identity = identify(topic);
     const offsets = await resolveTarget(link, topic, to, all);
@@ -54,7 +57,8 @@ export async function measureLag(
   topic: TopicMetadata,
 ): Promise<readonly StreamStatus[]> {
   const all = partitionsOf(topic);
-  // Searching a different topic for the position is too expensive for a status request.
+  // If the subscription last read a different topic, leave its position unknown. Searching for it
+  // is too expensive for a status request.
   const isElsewhere =
     !hasPositionIn(link.subscription, topic) &&
     (await findHistory(link, topic)).former !== undefined;

@@ -42,7 +42,10 @@ export function offsetsAt(
   return listOffsets(link.brokers, topic, query);
 }
 
-/** @param positions the offsets to fetch from, in partitions that have the same leader */
+/**
+ * Fetches records with the subscription's settings.
+ * @param positions the offsets to fetch from, in partitions that have the same leader
+ */
 export function fetchAt(
   link: KafkaConnections,
   topic: TopicMetadata,

@@ -33,8 +33,8 @@ import { fetchAt, offsetsAt, type SubscriptionClient } from "./subscription-clie
 const HELD_BYTES_MAX = 16 * 1024 * 1024;
 const IDLE_WAIT_MS = 500;
 /**
- * The broker's wait time while other partitions are being delivered. It is short because they
- * cannot be fetched again until this fetch returns.
+ * The broker's maximum wait for a fetch while other partitions' records are being delivered. It is
+ * short because those partitions cannot be fetched again until this fetch returns.
  */
 const BUSY_WAIT_MS = 20;
 const BACKOFF = { firstMs: 250, maxMs: 10_000 };
@@ -50,7 +50,8 @@ interface Cursor {
   /** A fingerprint to verify: if the partition still has a record at that offset, it must match. */
   expected: RecordFingerprint | undefined;
   /**
-   * Offsets to fetch before reading continues, in order to verify `expected` and to find `last`.
+   * Offsets of earlier records to fetch before reading continues, to verify the `expected`
+   * fingerprint and to compute the `last` one.
    */
   probes: number[];
   end: number | undefined;
@@ -224,8 +225,8 @@ export class TopicReader {
     const [probe] = probes;
     if (batches.isDone) {
       if (probe === undefined) this.#clearProblem(cursor);
-      // The probed record does not exist. Otherwise other partitions filled the response, and the
-      // probe is repeated.
+      // After an error, or at or past the end offset, the probed record does not exist. In any
+      // other case, other partitions filled the response, so the probe is repeated.
       else if (error !== undefined || probe >= endOffset) endProbe(cursor, undefined);
       this.#release(cursor);
       return;
@@ -264,7 +265,8 @@ export class TopicReader {
         const obstacle = await this.#delivery.deliver(source, records, onProgress);
         cursor.offset = obstacle?.offset ?? nextOffset;
         if (obstacle !== undefined) return obstacle.problem;
-        // Clear the problem now, because the rest of a large batch may take long.
+        // Clear the partition's reported problem after the first delivered records, because the
+        // rest of a large batch may take long.
         if (records.length > 0) this.#clearProblem(cursor);
       }
     } catch (error) {
@@ -290,7 +292,7 @@ export class TopicReader {
         if (nextOffset > offset || this.#isStopped) break;
       }
     } catch (error) {
-      // An unreadable batch here is one that a seek has skipped.
+      // Ignore an unreadable batch: it lies before the read position, so a seek has skipped it.
       if (!(error instanceof UnreadableBatchError)) throw error;
     }
     if (this.#isStopped) return undefined;
@@ -338,7 +340,8 @@ export class TopicReader {
   #fail(cursor: Cursor, problem: string): void {
     if (this.#isStopped) return;
     this.isStale = true;
-    // Another leader may have other records under the offsets that were read.
+    // Verify the last record again before continuing: a new Kafka leader may have different records
+    // at offsets that were already read.
     if (cursor.last !== undefined) {
       cursor.expected = cursor.last;
       cursor.probes = [cursor.last.offset];
@@ -386,7 +389,8 @@ export class TopicReader {
 }
 
 /**
- * Finishes the first probe.
+ * Removes the first pending probe (a fetch of an earlier record). Clears the fingerprint that it
+ * was to verify, or else stores the record's fingerprint as `last`.
  *
  * @param record the record at the probed offset, if there is one
  */

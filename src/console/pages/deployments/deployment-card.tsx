@@ -21,7 +21,10 @@ import { ReplayCheck } from "./replay-check.tsx";
 
 interface CardProps {
   readonly deployment: DeploymentReply;
-  /** Undefined if the deployment has no release, or if the token may not read releases. */
+  /**
+   * The deployment's gradual release. Undefined if it has none, or if the user's token may not read
+   * releases.
+   */
   readonly release: ReleaseReply | undefined;
   readonly known: RegistryUsage;
   readonly onChange: () => void;

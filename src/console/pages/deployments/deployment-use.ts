@@ -31,7 +31,10 @@ export function isNewest(name: string, id: string, { services }: RegistryData): 
   return services.some((service) => service.name === name && service.deployment_id === id);
 }
 
-/** Returns the other deployments of the services whose new calls go to this deployment. */
+/**
+ * Returns the other deployments that also provide a service for which this deployment takes the new
+ * calls.
+ */
 function rivalsOf(
   { id, services }: DeploymentReply,
   known: RegistryData,
@@ -71,7 +74,9 @@ export function deploymentStatusOf(deployment: DeploymentReply, known: RegistryU
     isOld,
     isReleasing,
     isRolledBack,
-    /** The deployments whose running releases take a share of this deployment's calls. */
+    /**
+     * The deployments in a running gradual release that take a share of this deployment's calls.
+     */
     challengers: rivalsOf(deployment, known).filter((each) => each.release?.state === "running"),
     runs,
     invocations: use?.invocations ?? runs,

@@ -24,7 +24,9 @@ import { Register } from "./register.tsx";
  * Deployments are polled slowly: they change only on registration, and the responses can be large.
  */
 const EVERY_MS = 15_000;
-/** The figures of a running release change with every call. */
+/**
+ * The poll interval while a gradual release is running, whose statistics change with every call.
+ */
 const RUNNING_EVERY_MS = 2_000;
 
 async function load(signal: AbortSignal): Promise<RegistryData> {
@@ -57,7 +59,7 @@ export function DeploymentsPage() {
   };
   if (loaded === undefined) return <LoadStatus problem={problem} waitsFor="deployments" isPage />;
   const { deployments: uses, indexing } = summary.value.value ?? {};
-  // While the index is being built, the run counts are incomplete.
+  // Show no run counts while the invocation index is being built, since they are incomplete.
   const value: RegistryUsage = {
     ...loaded,
     uses: indexing === null ? uses : undefined,
@@ -103,8 +105,8 @@ export function DeploymentsPage() {
 }
 
 /**
- * @param onStale is called when a release has progressed beyond the state in the list of
- *   deployments
+ * Loads the gradual releases of the deployments.
+ * @param onStale called when a release has progressed beyond its state in the list of deployments
  */
 function useReleases(loaded: RegistryData | undefined, onStale: () => void) {
   const { deployments = [], rights } = loaded ?? {};
@@ -115,7 +117,8 @@ function useReleases(loaded: RegistryData | undefined, onStale: () => void) {
     (all) => (all.some((each) => each.state === "running") ? RUNNING_EVERY_MS : EVERY_MS),
   );
   const { value: all, problem } = state.value;
-  // A deployment that was registered again without a share has no release now.
+  // Ignore the old gradual release of a deployment that has since been registered again without
+  // one.
   const of = ({ id, release }: DeploymentReply) =>
     release && all?.find((each) => each.deployment_id === id);
   const stale = deployments.filter((each) => {

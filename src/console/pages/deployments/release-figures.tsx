@@ -5,8 +5,8 @@ import { escapeInvisible, formatCount, formatDuration, formatShare } from "../..
 const OPEN_MAX = 4;
 
 /**
- * Compares the new and the old side of a release: first for all handlers together, then for each
- * handler.
+ * Compares the call statistics of the new and the old code in a gradual release: first for all
+ * handlers together, then for each handler.
  */
 export function ReleaseComparison({ figures }: { readonly figures: readonly ReleaseFigures[] }) {
   const [first, ...handlers] = figures;

@@ -16,7 +16,10 @@ interface RunningProps {
   readonly onChange: () => void;
 }
 
-/** Shows a running release: its share, the figures of both sides, and its controls. */
+/**
+ * Shows a running gradual release: its share of calls, the statistics of the new and the old code,
+ * and its controls.
+ */
 export function RunningRelease({ release, mayChange, onChange }: RunningProps) {
   const { percent, waits_for, figures = [], silent_nodes: silent, notes } = release;
   return (

@@ -73,7 +73,7 @@ function verdictOf({
 }
 
 interface BreakageProps {
-  /** Omitted on the page of a single run. */
+  /** The handler whose runs would break. Omitted on the page of a single run. */
   readonly handler?: string;
   readonly found: ReplayProblem;
 }
@@ -81,8 +81,8 @@ interface BreakageProps {
 export function ReplayProblemNotice({ handler, found }: BreakageProps) {
   const { count, kind, example, step, recorded, attempted, problem } = found;
   const sides = recorded && attempted && [wordsOf(recorded), wordsOf(attempted)];
-  // If kind and name are equal, the steps differ in their values, which only the problem's text
-  // shows.
+  // If the recorded and the attempted step have the same kind and name, they differ in their
+  // values, which only the problem's message shows.
   const differs = sides !== undefined && sides[0] !== sides[1];
   const isSource = kind === "schedule" || kind === "subscription";
   return (

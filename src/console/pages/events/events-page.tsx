@@ -53,8 +53,8 @@ export function EventsPage() {
   if (value === undefined || summary === undefined) {
     return <LoadStatus problem={problem ?? counts.problem} waitsFor="destinations" isPage />;
   }
-  // Until the index is built, dead letters are not counted, and the page would wrongly report that
-  // all is well.
+  // Wait for the invocation index: until it is built, dead letters are not counted, and the page
+  // would wrongly report that all is well.
   if (summary.indexing !== null) return <IndexingNotice indexing={summary.indexing} />;
   const all = value.destinations.map((each) => deliveriesOf(each, summary));
   const chosen =

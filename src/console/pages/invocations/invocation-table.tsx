@@ -127,8 +127,8 @@ function Says({ row, searched }: RowProps) {
       <Pairs pairs={pairsOf(found?.in === "result" ? found.text : result)} searched={searched} />
     );
   }
-  // Show the error only if the sentence begins with the failure. Another problem, such as a removed
-  // deployment, would come first in it.
+  // Show the error only if the server's status sentence begins with the failure. Otherwise the
+  // sentence leads with another problem, such as a removed deployment.
   const isError = error !== null && /^(?:Try|Fail)/.test(sentence);
   const text = oneLine(shortenIds(isError ? error : sentence.replace(EXPLANATION, "")));
   return (

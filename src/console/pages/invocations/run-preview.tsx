@@ -43,7 +43,8 @@ export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps)
   const { value, problem } = state.value;
   const glimpse = value?.run.id === id ? value : undefined;
   const run = glimpse?.run;
-  // The list gets updates sooner, so refresh when its row has a different state.
+  // The list of runs gets updates sooner than this preview, so reload the preview when the list
+  // shows a different state.
   useEffect(() => {
     if (run !== undefined && run.state !== row?.state) refresh();
   }, [row?.state]);
@@ -108,7 +109,10 @@ function keptResult(row: ListedInvocation | undefined): Payload | undefined {
   return row?.result ? { text: row.result, byteCount: undefined, isWhole: true } : undefined;
 }
 
-/** Links from a queued run to the holder of its key, and from either to the whole queue. */
+/**
+ * For a run that holds or waits for an object's lock, links to the object's whole queue. For a
+ * waiting run, also links to the lock holder.
+ */
 function KeyQueue({ run }: { readonly run: InvocationView }) {
   const [wait] = run.waiting_for;
   const holder = wait?.kind === "lock" ? wait.holder : null;

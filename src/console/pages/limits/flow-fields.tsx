@@ -6,8 +6,8 @@ interface Field {
   /** The placeholder: the default that applies while the field is empty, or an example. */
   readonly empty: string;
   /**
-   * The kind of input. A pair makes a choice between the default and one other value, with that
-   * value's label.
+   * The kind of input. A `[value, label]` pair makes the field a choice between the default and
+   * that value.
    */
   readonly takes?: "list" | "count" | readonly [value: string, words: string];
 }

@@ -9,8 +9,8 @@ import { Ago } from "../../parts/time.tsx";
 interface QueueTableProps {
   readonly queues: readonly QueueRow[];
   /**
-   * Whether anything waits for a limit. This includes permits and retries, which the table does not
-   * list.
+   * Whether anything waits for a limit. This includes permit requests and retries, which the table
+   * does not list.
    */
   readonly isLimited: boolean;
   readonly onChange: () => void;
@@ -85,8 +85,8 @@ function Name({ id, service, key, handler, scope, limit_key: limitKey }: QueueRo
 }
 
 /**
- * Shows why a queue's oldest call waits. It omits the times, which go stale because the server
- * reuses its sentences while nothing changes.
+ * Shows why a queue's oldest call waits. It cuts the times from the server's text, since they go
+ * stale while the server reuses that text.
  */
 function Reason({ first, reason }: QueueRow) {
   if (first === undefined || reason === undefined) return null;

@@ -48,7 +48,7 @@ export function RulePanel({ rule, usages, onChange }: RulePanelProps) {
         </dl>
       )}
       <Form
-        // The key resets the form when another user changes the rule, so that saving cannot
+        // The `key` prop resets the form when another user changes the rule, so that saving cannot
         // silently undo that change.
         key={rule?.version}
         class="form"

@@ -12,7 +12,10 @@ interface UsageProps {
   readonly rule: FlowRule;
 }
 
-/** Shows a rule's usage over the last minutes, and at each of its busiest levels. */
+/**
+ * Shows a rule's usage over the last minutes, and for each of the busiest limit paths that it
+ * covers.
+ */
 export function RuleUsage({ usage, rule: { pattern, written } }: UsageProps) {
   const use = usage.rules.find((each) => each.pattern === pattern);
   const history = usage.history.find((each) => each.pattern === pattern);
@@ -122,7 +125,10 @@ function nameOf({ kind, name }: QuotaUsage): string {
   return `${kind === "rate" ? "Rate" : "Budget"} ${name}`;
 }
 
-/** @param of the name of the rate or budget, if no heading shows it */
+/**
+ * A gauge that shows how much of a rate or budget is used.
+ * @param of the name of the rate or budget, if no heading shows it
+ */
 export function AmountMeter({
   used,
   count,

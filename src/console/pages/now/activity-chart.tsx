@@ -20,7 +20,7 @@ export const runsLink = (words: string): string => linkTo(["invocations"], { sho
 
 /**
  * Whether the page shows the last day instead of the last hour: by the user's choice, or because
- * only the day has ended runs.
+ * runs have ended in the last day but none in the last hour.
  */
 export function showsDay({ ended }: Summary): boolean {
   const chosen = currentView.value.query.get("past");
@@ -144,8 +144,8 @@ function Present({ summary: { counts } }: Pick<ActivityChartProps, "summary">) {
 
 function Future({ summary: { due }, outlook }: ActivityChartProps) {
   const { starts, retries, most } = due;
-  // The summary and the outlook may start at different minutes, so shift the outlook's counts to
-  // match.
+  // The series of the summary and of the upcoming work (`outlook`) may start at different minutes,
+  // so shift the latter to match.
   const aligned = (other: CountSeries | undefined) => {
     const shift = other ? (Date.parse(starts.from) - Date.parse(other.from)) / other.step_ms : 0;
     return starts.counts.map((_, index) => other?.counts[index + shift] ?? 0);

@@ -10,7 +10,10 @@ import { Ago } from "../../parts/time.tsx";
 
 const STEPS_SHOWN = 5;
 const EVERY_MS = 5_000;
-/** A run that is not executing is reloaded after this time, or sooner if its cause changes. */
+/**
+ * An example run that is not executing is reloaded after this time, or sooner if the problem that
+ * it illustrates changes.
+ */
 const RESTING_MS = 30_000;
 const FORBIDDEN = 403;
 let mayReadSteps = true;
@@ -34,7 +37,10 @@ async function readExample(issue: HealthIssue, id: string, signal: AbortSignal) 
   return { run, all, issue, atMs: Date.now() };
 }
 
-/** Shows the last steps of an example run of a cause. A reload may switch to a newer run. */
+/**
+ * Shows the last steps of one run that has the selected problem. A reload may switch to a newer
+ * run.
+ */
 export function ExampleRun(shown: { issue: HealthIssue; id: string; isHolder: boolean }) {
   const latest = useRef(shown);
   latest.current = shown;

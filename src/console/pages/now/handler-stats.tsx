@@ -51,7 +51,10 @@ export function HandlerStats({ summary }: { readonly summary: Summary }) {
   );
 }
 
-/** The number of runs in progress that fills a bar. */
+/**
+ * Returns the scale of the handlers' load bars: the highest number of runs in progress of any
+ * handler, and at least 10.
+ */
 export function maxInProgress(handlers: readonly HandlerSummary[]): number {
   return Math.max(...handlers.map(openOf), 10);
 }

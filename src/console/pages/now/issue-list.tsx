@@ -36,7 +36,7 @@ export function IssueTitle({ of }: { readonly of: HealthIssue }) {
   );
 }
 
-/** Lists causes and failing schedules, one per row. */
+/** Lists the problems (failure causes and failing schedules), one per row. */
 export function IssueList({ issues, chosen }: IssueListProps) {
   const isWhole = useSignal(false);
   const at = issues.indexOf(chosen);

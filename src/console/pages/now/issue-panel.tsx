@@ -152,7 +152,8 @@ function Note({ issue: { fingerprint, known }, onMark }: Omit<IssuePanelProps, "
   const isOpen = useSignal(false);
   const problem = useSignal<unknown>(undefined);
   const mark = async (note: string | undefined): Promise<void> => {
-    // Marking moves the problem in the list. Put it in the URL, so that it stays selected.
+    // Marking a problem as known moves it in the list. Put the problem in the URL, so that it stays
+    // selected.
     setQuery({ cause: fingerprint });
     await markKnown(fingerprint, note);
     isOpen.value = false;

@@ -36,7 +36,7 @@ export function Remedy({ issue }: { readonly issue: HealthIssue }) {
   return <ActionButton name={name} run={onAll(issue, { verb: "resume" })} />;
 }
 
-/** Shows all actions for a cause, in the detail panel. */
+/** Shows, in the detail panel, all actions for the runs that share a failure cause. */
 export function Remedies({ cause }: { readonly cause: ProblemCause }) {
   const { state, count, held_by } = cause;
   const all = count === 1 ? "it" : `all ${formatCount(count)}`;

@@ -23,7 +23,7 @@ const ADVICE = 'Add metadata like stet.index = "status, touched", and register i
 /** Matches one condition. Spaces separate conditions, except inside quotes. */
 const WORD = /(?:"(?:\\.|[^"\\])*"|\S)+/g;
 
-/** A string explains why there is no list, in cases where a retry would not help. */
+/** The list of objects, or a message that explains why there is none if a retry would not help. */
 type Answer = ObjectListWithFields | string;
 
 export function IndexPage() {
@@ -173,7 +173,10 @@ interface RowProps {
   readonly object: ListedObject;
 }
 
-/** Values are shown as JSON, so that the text "7" differs from the number. */
+/**
+ * The table row of one object. Values are shown as JSON, so that the text "7" differs from the
+ * number.
+ */
 function Row({ service, fields, object: { scope, key, values } }: RowProps) {
   return (
     <tr>

@@ -196,7 +196,9 @@ function pauseAfter({ isPartial, pageCount }: KeyList): number {
   return pageCount === 1 ? livePause() : pageCount * MS_PER_PAGE;
 }
 
-/** The id is unambiguous, because a scope contains no slash. */
+/**
+ * Returns an object's id as `scope/key`, which is unambiguous because a scope contains no slash.
+ */
 function idOf({ key, scope }: ListedObject): string {
   return `${scope ?? ""}/${key}`;
 }

@@ -12,7 +12,10 @@ interface ValueEditorProps {
   /** The object as it was when editing began. */
   readonly object: ObjectView;
   readonly name: string;
-  /** @param isWritten false if the change is queued for the key */
+  /**
+   * Called after saving.
+   * @param isWritten false if the change is still queued behind other calls to the object
+   */
   readonly onSaved: (isWritten: boolean) => void;
 }
 

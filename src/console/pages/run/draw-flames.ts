@@ -14,7 +14,10 @@ interface Drawing {
   readonly critical: ReadonlySet<Flame>;
 }
 
-/** Draws a flame chart on a canvas. Work on the critical path and failed steps are solid. */
+/**
+ * Draws a flame chart on a canvas. Bars are drawn in solid colour for failed steps, and for
+ * executing steps on the critical path.
+ */
 export function drawFlames(
   canvas: HTMLCanvasElement,
   flames: readonly Flame[],

@@ -48,8 +48,8 @@ export function Flames({ run, steps }: FlamesProps) {
     const endMs = flames.reduce((last, flame) => Math.max(last, flame.endMs), originMs + 1);
     const shown = zoom.value ?? { startMs: originMs, endMs };
     const busy = busyTimes(flames, shown.startMs, shown.endMs);
-    // Fold idle time only once some work is known. Until then, the waits are all that the chart can
-    // show.
+    // Collapse idle time on the axis only once some executing step is known. Until then, the waits
+    // are all that the chart can show.
     const folds = busy.some((each) => each.works && each.endMs > each.startMs);
     return layOutAxis(busy, { width: width.value, originMs, folds });
   }, [flames, width.value, zoom.value]);

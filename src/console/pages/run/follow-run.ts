@@ -90,7 +90,10 @@ class RunFollower {
     clearTimeout(this.#exampleTimer);
   }
 
-  /** @param follows false if the change stream is unavailable, in which case the run is polled */
+  /**
+   * Loads the run and its journal, and then keeps them up to date.
+   * @param follows false if the change stream is unavailable, in which case the run is polled
+   */
   async #load(follows: boolean): Promise<void> {
     const { signal } = this.#closing;
     let isOver = false;
@@ -104,7 +107,7 @@ class RunFollower {
       this.#tries = run.tries;
       this.#usual = run.usual === undefined ? {} : { usual: run.usual };
       this.#notify({ run, journal, problem: undefined });
-      // The example is optional, so do not wait for it.
+      // The example run, which predicts the next steps, is optional, so do not wait for it.
       if (!isOver && journal !== HIDDEN) void this.#loadExample(run);
     } catch (error) {
       this.#notify({ problem: (error as Error).message });
@@ -154,7 +157,8 @@ class RunFollower {
     this.#notify({ run: { ...run, ...this.#usual }, problem: undefined });
     if (run.tries === this.#tries && !ENDED.includes(run.state)) return;
     this.#tries = run.tries;
-    // Failed attempts come with every page of the journal, so requesting its end is enough.
+    // To refresh the failed attempts, request only the end of the journal: every page of the
+    // journal includes them.
     const from = this.#journal?.length ?? 0;
     getJournal(this.#id, from, this.#closing.signal).then(
       ({ attempts }) => {

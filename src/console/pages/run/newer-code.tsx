@@ -33,11 +33,12 @@ export function NewerCode({ run }: { readonly run: InvocationView }) {
     () => EVERY_MS,
   );
   const { latest, release } = state.value.value ?? {};
-  // The new side of a running release is newer than the latest deployment.
+  // Offer nothing if the run's deployment is in a running gradual release, since it is then newer
+  // than the `latest` deployment.
   if (latest === undefined || latest === run.deployment || release === "running") return null;
   const props = { run, deployment: latest, isRolledBack: release === "rolled-back" };
-  // The key resets the check when steps are added, since its result is valid only for the steps
-  // that it replayed.
+  // The `key` prop resets the replay check when steps are added, since its result is valid only for
+  // the steps that it replayed.
   return <Check key={`${latest} ${run.step_count}`} {...props} />;
 }
 

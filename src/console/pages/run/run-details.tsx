@@ -57,7 +57,8 @@ export function RunDetails({ run, journal: { steps, attempts } }: RunDetailsProp
             : "This run"}
       </h2>
       {wait !== undefined && waits.length === 1 && (
-        // The key resets the form, so that a value typed for one wait is never sent to another.
+        // The `key` prop resets the form, so that a value typed for one awakeable or promise is
+        // never sent to another.
         <CompleteWait key={nameOf(wait)} id={run.id} wait={wait} />
       )}
       {attempts.length > 0 && <Attempts attempts={attempts} />}

@@ -212,7 +212,8 @@ function useRunKeys(run: InvocationView): void {
 }
 
 /**
- * Compares the run with the run that it restarted, or else with the handler's last successful run.
+ * Opens the comparison of this run with the run from which it was restarted, or else with the
+ * handler's last successful run.
  */
 async function compare(run: InvocationView): Promise<void> {
   const found = run.restarted_from ?? (await findExample(run, new AbortController().signal));

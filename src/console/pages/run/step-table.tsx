@@ -108,6 +108,6 @@ function namePixels(lines: readonly StepLine[]): number {
 function openCalled({ step }: StepLine): void {
   const id = step?.calledId;
   if (id !== undefined) navigate(linkTo(["invocations", id]));
-  // For other steps, focus the actions in the side panel.
+  // A step that called no run has nothing to open, so focus its actions in the side panel.
   else moveFocus(".run-panel textarea, .run-panel .deeds button");
 }

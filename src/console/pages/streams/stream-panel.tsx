@@ -50,7 +50,7 @@ export function StreamPanel({ stream, close, onDeleted }: StreamPanelProps) {
       {value !== undefined && (
         <>
           <Details {...value} />
-          {/* The key resets the messages when the stream is recreated. */}
+          {/* The `key` prop resets the messages when the stream is recreated. */}
           <Messages key={value.created_at} stream={stream} known={problem} />
           <div class="buttons">
             <ActionButton
@@ -97,7 +97,10 @@ function Details(stream: StreamDetails) {
   );
 }
 
-/** @param known an error that the panel already shows */
+/**
+ * Shows a stream's messages as they are written.
+ * @param known an error that the panel already shows
+ */
 function Messages({ stream, known }: { stream: string; known: string | undefined }) {
   const { value, problem } = useResource<StreamText>(
     stream,

@@ -11,7 +11,9 @@ import { StateIcon } from "../../parts/state-icon.tsx";
 import { StreamPanel } from "./stream-panel.tsx";
 
 const ROW = 34;
-/** The poll interval for each hundred streams in the list. */
+/**
+ * The poll interval per hundred streams in the list, so that longer lists are polled less often.
+ */
 const EVERY_MS = 5_000;
 const SLOW_MS = 60_000;
 const NAME_CHARACTERS = 44;

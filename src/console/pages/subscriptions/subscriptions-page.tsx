@@ -13,8 +13,8 @@ const EXAMPLE = "stet subscriptions create kafka://main/orders service://Orders/
 const EVERY_MS = 2_000;
 const MESSAGE_LENGTH_MAX = 400;
 /**
- * Only a few problems are shown, because an unreachable broker causes the same problem on every
- * stream.
+ * Maximum number of a subscription's problems to show. An unreachable broker causes the same
+ * problem on every Kafka partition.
  */
 const PROBLEMS_SHOWN = 3;
 const MARKS = {

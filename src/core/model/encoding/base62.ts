@@ -15,10 +15,11 @@ const PAIR = 62 * 62;
 const limbs = new Uint16Array(8);
 
 /**
- * The position of a base62 number in a text under construction, and that text's character codes.
+ * The destination of a base62 number: an array of character codes, and the index at which the
+ * digits start.
  */
 export interface Base62Field {
-  /** 8 for 11 digits, or 16 for 22 digits. */
+  /** The size of the number in bytes: 8 gives 11 digits, and 16 gives 22. */
   readonly byteCount: 8 | 16;
   readonly start: number;
   readonly codes: number[];

@@ -46,7 +46,10 @@ export function decodeBase64Url(text: string, start = 0): Uint8Array | undefined
   return bits === 0 ? bytes : undefined;
 }
 
-/** Returns where the padding begins. More `=` than complete a group of four are not padding. */
+/**
+ * Returns the index at which the `=` padding begins. If there are more `=` than are needed to fill
+ * a group of four characters, returns the length of the text.
+ */
 function endWithoutPadding(text: string, start: number): number {
   let end = text.length;
   while (end > start && text.endsWith("=", end)) end -= 1;

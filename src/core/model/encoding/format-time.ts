@@ -1,6 +1,9 @@
 const DAY_MS = 86_400_000;
 const DAYS_PER_ERA = 146_097;
-/** Days from 1 March of the year 0 to 1970. Years that begin in March end with the leap day. */
+/**
+ * Days from 1 March of the year 0 to 1 January 1970. The calculation starts each year in March, so
+ * that the leap day comes last.
+ */
 const EPOCH_DAYS = 719_468;
 
 /** Milliseconds since the Unix epoch as RFC 3339 in UTC, up to the year 9999. */

@@ -17,7 +17,10 @@ for (let i = 0; i < SECRET_BYTES; i++) {
   SECRET[i] = Number.parseInt(SECRET_HEX.slice(2 * i, 2 * i + 2), 16);
 }
 
-/** The 32 bits at each byte of the secret. They are signed, since they are only used in XOR. */
+/**
+ * The 32-bit word that starts at each byte offset of the XXH3 secret. The words are signed, since
+ * they are only used in XOR.
+ */
 const SECRET_WORDS = Int32Array.from({ length: SECRET_BYTES - 3 }, (_, at) => word(SECRET, at));
 
 const PRIME32_1 = 0x9e3779b1;
@@ -28,8 +31,8 @@ const STRIPES_PER_BLOCK = (SECRET_BYTES - STRIPE_BYTES) / 8;
 const BLOCK_BYTES = STRIPE_BYTES * STRIPES_PER_BLOCK;
 
 /**
- * Result registers. They start as fractions, since V8 updates a double field in place, but
- * allocates for each value of a variable.
+ * Holds the results of the 64-bit helpers. The initial values are fractions so that V8 stores the
+ * fields as doubles and updates them in place. Module variables would allocate on each write.
  */
 const r = { high: 0.5, low: 0.5, sumHigh: 0.5, sumLow: 0.5 };
 
@@ -279,7 +282,7 @@ function avalanche64(): void {
 function multiply32(a: number, b: number): void {
   const low = Math.imul(a, b) >>> 0;
   r.low = low;
-  // The double is off by at most 2^11, which the rounding removes.
+  // The floating-point product `a * b` is off by at most 2^11, which the rounding removes.
   r.high = ((a * b - low) / 0x100000000 + 0.5) >>> 0;
 }
 

@@ -36,7 +36,10 @@ export interface TemplateInput {
   readonly payload: Uint8Array;
 }
 
-/** The reason why a field has no value. The message never quotes the call's contents. */
+/**
+ * The reason why a template's field has no value for a call. The message never quotes the call's
+ * contents.
+ */
 export interface UnreadableField {
   readonly problem: string;
 }

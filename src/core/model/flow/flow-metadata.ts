@@ -44,8 +44,8 @@ export interface FlowDeclaration {
   readonly texts: FlowTexts;
   readonly isWorkflowRun?: boolean;
   /**
-   * An operator has switched off debounce, batch or singleton, so `stet.group` may be left without
-   * a policy.
+   * True if an operator has switched off the handler's debounce, batch or singleton. `stet.group`
+   * is then allowed without any of the three.
    */
   readonly isUncombined?: boolean;
 }
@@ -62,7 +62,10 @@ export const UNITS_MAX = 8;
 /** The ways to combine calls. A handler uses at most one. */
 export const POLICY_FIELDS = ["debounce", "batch", "singleton"] as const;
 const CONCURRENCY_MAX = 2 ** 32 - 1;
-/** Characters that are kept of a name too long for a component. Part of its hash follows them. */
+/**
+ * A name that is too long for a component of a limit path is cut to this many characters, followed
+ * by part of its hash.
+ */
 const NAME_START_LENGTH = 27;
 
 export function isFlowMetadata(name: string): name is FlowMetadataName {
@@ -114,9 +117,9 @@ export function compileFlow(
 }
 
 /**
- * Reduces a handler's flow control for a call without input and headers, such as the call of
- * `stet.on-expiry`. The call pays only the fixed costs, counts only against the leading levels of
- * the limit that read neither input nor headers, and joins no group.
+ * Adapts a handler's flow control to a call that has no input and no headers, such as the call of
+ * `stet.on-expiry`. Only fixed costs remain, the limit path is cut before its first component that
+ * reads input or headers, and the call joins no debounce, batch or singleton.
  */
 export function withoutInput(flow: HandlerFlow): HandlerFlow {
   const readsInput = (part: Template[number]) =>
@@ -224,8 +227,8 @@ function readAmount(text: string): number | TemplateField | undefined {
   if (!template.ok || template.value.length !== 1) return undefined;
   const [part] = template.value;
   if (typeof part === "string") return wholeNumberOf(part);
-  // The call's scope cannot be an amount, so here `{scope}` names a JSON member, like any other
-  // bare word.
+  // A scope name is not a number, so in a cost `{scope}` means the input's JSON member `scope`
+  // instead of the call's scope.
   return part?.kind === "scope" ? { ...part, kind: "path", path: ["scope"] } : part;
 }
 

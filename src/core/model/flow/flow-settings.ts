@@ -1,4 +1,7 @@
-/** Validates and parses the settings that an operator writes in a rule besides its concurrency. */
+/**
+ * Validates and parses the settings of a flow-control rule other than concurrency, such as rates
+ * and budgets.
+ */
 
 import { shortenText } from "../encoding/shorten-text.ts";
 import type { Budget, FlowLimits, Rate } from "./flow.ts";
@@ -14,7 +17,10 @@ import {
   printSpan,
 } from "./rate-text.ts";
 
-/** The most rates, bursts, budgets or back-off words that one rule can have. */
+/**
+ * The maximum length of each list in a flow-control rule: rates, bursts, budgets, and error words
+ * that trigger a back-off.
+ */
 const FLOW_LIST_MAX = 8;
 const WEIGHT_MAX = 1_000;
 const WAITING_MAX = 4_294_967_295;
@@ -22,7 +28,10 @@ export const WAIT_MS_MAX = 365 * 24 * 60 * 60 * 1_000;
 const BACK_OFF_WORD = /^[^\p{C}\s,](?:[^\p{C},]{0,62}[^\p{C}\s,])?$/u;
 const QUOTED_LENGTH_MAX = 80;
 
-/** The settings as text. The admin API, rule files and the stored rules all use this form. */
+/**
+ * The settings of a flow-control rule, as an operator writes them. The admin API, rule files and
+ * the stored rules all use this form.
+ */
 export interface FlowSettings {
   readonly rates?: readonly string[];
   readonly burst?: readonly string[];
@@ -130,7 +139,7 @@ export function readFlowSettings(
   offsets: Budget["offsets"] = [],
 ): FlowLimits {
   const bursts = readList("burst", settings.burst, parseAmount);
-  // A burst belongs to every rate of its unit, up to the count of that rate.
+  // A burst applies to every rate with the same unit, and is capped at that rate's count.
   const withBurst = (rate: Rate): Rate => {
     const burst = bursts.find(({ unit }) => unit === rate.unit);
     return burst === undefined ? rate : { ...rate, burst: Math.min(burst.count, rate.count) };

@@ -1,7 +1,10 @@
 /** The flow-control types of rules and calls. `state-machine/flow-control/` enforces them. */
 import type { CallGroup } from "./group.ts";
 
-/** The unit that every start costs once. It never appears in `Units`. */
+/**
+ * The built-in unit that counts calls: each start of a call costs one. It is implicit, and never
+ * appears in a call's cost.
+ */
 export const CALLS_UNIT = "calls";
 
 /** Whole amounts of units that users name, such as tokens. Each unit appears once. */
@@ -13,7 +16,10 @@ export const PRIORITIES = { min: 1, usual: 3, max: 5 } as const;
 /** The concurrency of a rule that sets no concurrency limit. Users can set up to 2^32 - 1. */
 export const ANY_CONCURRENCY = 2 ** 32;
 
-/** A rate limit: the starts within any span of `periodMs` cost at most `count` in total. */
+/**
+ * A rate limit: the calls that start within any window of `periodMs` may cost at most `count` units
+ * in total.
+ */
 export interface Rate {
   readonly unit: string;
   readonly count: number;
@@ -28,7 +34,10 @@ export interface ZoneOffset {
   readonly minutes: number;
 }
 
-/** The starts of a calendar hour, day or month cost at most `count`. */
+/**
+ * A quota: the calls that start within one calendar hour, day or month may cost at most `count`
+ * units in total.
+ */
 export interface Budget {
   readonly unit: string;
   readonly count: number;
@@ -47,19 +56,25 @@ export interface FlowLimits {
   readonly rates: readonly Rate[];
   /** At most one for each unit and period. */
   readonly budgets: readonly Budget[];
-  /** The level's share of grants relative to its siblings, as a whole number. The default is 1. */
+  /**
+   * The fair-queueing weight of this limit path relative to its sibling paths, as a whole number.
+   * The default is 1.
+   */
   readonly weight?: number | undefined;
   readonly maxWaiting?: number | undefined;
-  /** Beyond `maxWaiting`, the oldest call is refused instead of the new one. */
+  /** When more than `maxWaiting` calls wait, the oldest is refused instead of the new one. */
   readonly dropsOldest?: boolean | undefined;
   readonly maxWaitMs?: number | undefined;
   /** When a budget is spent, calls are refused instead of waiting for the next period. */
   readonly refusesWhenSpent?: boolean | undefined;
-  /** An invocation keeps its slot from its first start to its end. */
+  /**
+   * An invocation keeps its concurrency slot from its first start to its end, even while it is
+   * suspended.
+   */
   readonly holdsUntilEnd?: boolean | undefined;
   /**
-   * If a failed attempt's message contains one of these words, the level stops granting for a
-   * while.
+   * If the error message of a failed attempt contains one of these words, the limit starts no calls
+   * under this path for a while.
    */
   readonly backOffOn: readonly string[];
 }
@@ -68,19 +83,22 @@ export interface FlowLimits {
 export interface CallFlow {
   /** The path of the limit that the call counts against, with one to three components. */
   readonly limit?: string | undefined;
-  /** The units that each start reserves from its limit and its scope, in addition to one call. */
+  /**
+   * The units, such as tokens, that each start of the call reserves from the rates and budgets of
+   * its limit and scope. The implicit unit `calls` is not listed.
+   */
   readonly cost: Units;
   /** If undefined, the call has the priority of the calling invocation, or else the default. */
   readonly priority?: number | undefined;
   readonly group?: CallGroup | undefined;
   /**
-   * Request the scope's ticket before the limit's, instead of in the order of their names. Only
-   * format 5 reads this.
+   * True if the call requests capacity from its scope before its limit, instead of in alphabetical
+   * order. Only data format 5 reads this flag.
    */
   readonly isScopeFirst?: boolean | undefined;
   /**
-   * Says when a limit may refuse the call. Set only for a numbered record of a source; see
-   * `calls/ways-in.ts`.
+   * Says when a limit may still refuse the call. Set only for calls made from ingested records,
+   * such as Kafka records; see `calls/ways-in.ts`.
    */
   readonly refusable?: "on-arrival" | "never" | undefined;
 }
@@ -100,21 +118,35 @@ export const RETRY_AFTER = "retry-after";
 /** The built-in service whose handlers `acquire` and `release` permits. */
 export const LIMITS_SERVICE = "stet.limits";
 
-/** The grant that the invoker receives when limits allow an invocation to proceed. */
+/**
+ * The permission that the invoker receives when flow-control limits allow an invocation to proceed.
+ */
 export interface LimitGrant {
   /** Log index of the record that made the grant. */
   readonly index: number;
-  /** The time of that record. The partition's leader was still the leader at this time. */
+  /**
+   * The timestamp of the log record that made the grant. The partition's leader was still the
+   * leader at this time.
+   */
   readonly atMs: number;
-  /** The number of the retry request that this grant responds to, if any. */
+  /**
+   * The sequence number of the invoker's request to retry, if this grant responds to such a
+   * request.
+   */
   readonly askNumber: number | undefined;
-  /** A rate or budget needs a report once the deployment has started the attempt. */
+  /**
+   * True if the invoker must report when the deployment has started the attempt, because a rate,
+   * budget or back-off counts starts.
+   */
   readonly owesReport: boolean;
-  /** The error words that make the invocation's limits back off. */
+  /** If an error message contains one of these words, the invocation's limits back off. */
   readonly backOffOn: readonly string[];
 }
 
-/** An error that makes a limit back off. `word` is the back-off word that its message contains. */
+/**
+ * An error whose message contains a word that a flow-control rule lists in `back_off_on`. The limit
+ * then starts no calls for a while.
+ */
 export interface BackOffError {
   readonly word: string;
   /** The time to back off, if the error specifies it. */
@@ -122,14 +154,15 @@ export interface BackOffError {
 }
 
 /**
- * The report of a failed attempt to its limits. It is separate because the error may be encrypted.
+ * Describes a failed attempt for flow control. It is stored apart from the attempt's error, which
+ * may be encrypted.
  */
 export interface AttemptFailureReport {
   /** The retry is so far off that other calls may use the invocation's slots meanwhile. */
   readonly freesSlots: boolean;
   /** The attempt did not reach its deployment. */
   readonly neverStarted: boolean;
-  /** The back-off word that the error contains, if any. */
+  /** The word from the rule's `back_off_on` list that the error message contains, if any. */
   readonly word?: string | undefined;
   /** The time to back off, if the error specifies it. */
   readonly delayMs?: number | undefined;

@@ -9,8 +9,8 @@ import { GROUP_CALLS_MAX, type GroupPolicy, NO_GROUP_OPTIONS, SINGLETON_MODES } 
 export interface HandlerGroup {
   readonly policy: GroupPolicy;
   /**
-   * The template from `stet.group`. If undefined, all calls of the handler, or of one key, form one
-   * group.
+   * The template from `stet.group`, which decides which calls are combined. If undefined, all calls
+   * of the handler form one group, or one group per object key.
    */
   readonly name: Template | undefined;
 }

@@ -13,29 +13,47 @@ import type { InvocationTarget } from "../invocation-target.ts";
 /** The ways to handle a new call while another call of its singleton is unfinished. */
 export const SINGLETON_MODES = ["join", "refuse", "replace", "next"] as const;
 
-/** The most calls that can share one run's result, and the most that can wait for the next run. */
+/**
+ * The most calls of a debounce, batch or singleton that can share one run's result, and the most
+ * that can wait for the next run.
+ */
 export const GROUP_CALLS_MAX = 1_000;
-/** Bytes of the lists in one batch. A larger list runs alone. */
+/** The most input bytes that one batch combines. A call with a larger input list runs alone. */
 export const BATCH_BYTES_MAX = 1024 * 1024;
 
 export const RECORD_ORDER = {
-  /** A group waits this long for the previous record of a source. */
+  /**
+   * To keep a source's order, a call group waits at most this long for the preceding ingested
+   * record.
+   */
   waitMs: 60_000,
-  /** A subscription has at most this many grouped records, or this many bytes, in flight. */
+  /**
+   * The most records for call groups that one subscription may have in flight. `bytesMax` limits
+   * their size.
+   */
   callsMax: 1_024,
   bytesMax: 4 * BATCH_BYTES_MAX,
 } as const;
 
-/** The position of a record among the records of its source that go to the same group. */
+/**
+ * The position of an ingested record, such as a Kafka record, among the records that its source
+ * sends to one call group. The group uses it to restore their order.
+ */
 export interface SourceRecordPosition {
-  /** The hash of the name of a stream or producer. */
+  /** The hash of the name of the source stream, such as a Kafka partition, or of the producer. */
   readonly source: string;
   readonly offset: number;
-  /** When the sender handed over this record. */
+  /** The time at which the sender submitted this record. */
   readonly sentMs: number;
-  /** When it handed over the first record of this chain, which has no `previous`. */
+  /**
+   * The time at which the sender submitted the first record of this chain. A chain is a series of
+   * records linked by `previous`.
+   */
   readonly chainMs: number;
-  /** Offset of the record that must join first. Undefined if no earlier record can be in flight. */
+  /**
+   * The offset of the preceding record, which must join the call group first. Undefined if no
+   * earlier record can be in flight.
+   */
   readonly previous?: number | undefined;
 }
 
@@ -61,7 +79,10 @@ export const NO_GROUP_OPTIONS = {
   itemsMax: undefined,
 } as const;
 
-/** The group data of a call, computed by the node that prepared the call. */
+/**
+ * The data that a call carries about its debounce, batch or singleton group. The node that prepared
+ * the call computes it.
+ */
 export interface CallGroup extends GroupPolicy {
   /** Identifies the group, and determines its coordinator partition. */
   readonly id: InvocationId;
@@ -70,37 +91,45 @@ export interface CallGroup extends GroupPolicy {
    */
   readonly items: number | undefined;
   /**
-   * For the invocation that runs a batch, the length of each list in its input. Otherwise empty.
+   * For the invocation that runs a batch: the number of items that each batched call contributed.
+   * Otherwise empty.
    */
   readonly parts: readonly number[];
   /**
-   * All calls of the group have the same object key, so the object's partition is the coordinator.
+   * True if all calls of the group have the same object key. The object's partition then
+   * coordinates the group.
    */
   readonly isOfKey?: boolean | undefined;
   /** The caller waits for the result, and so would receive a refusal. */
   readonly isAwaited?: boolean | undefined;
-  /** The call is a sequel: a run of the same singleton sent it, without a delay. */
+  /**
+   * True if a running call of the same singleton sent this call without a delay. Such a call is a
+   * sequel, and gets a separate run.
+   */
   readonly isSequel?: boolean | undefined;
-  /** Set only for a record of a source, until it has joined the group. */
+  /**
+   * The position of the ingested record from which the call was made. Set only until the call has
+   * joined its group.
+   */
   readonly position?: SourceRecordPosition | undefined;
   /** Set only on an ended call: the invocation that ran on its behalf, or was meant to. */
   readonly runId?: InvocationId | undefined;
   /**
-   * Set only on a call that ended without starting. If true, a repeated request counts as a new
-   * try.
+   * Set only on a call that ended without starting. True if the call was refused, so that a
+   * repeated request is tried again instead of getting the stored failure.
    */
   readonly isRefused?: boolean | undefined;
 }
 
 /**
- * An invocation's membership in a group: the group row to which it reports its end, and its ticket
- * number there.
+ * An invocation's membership in a call group: the id of the group's row, to which it reports its
+ * end, and its member number (`ticket`).
  */
 export interface GroupMembership {
   readonly homeId: InvocationId;
   /** Distinguishes the invocation from earlier invocations with the same id. */
   readonly ticket: number;
-  /** The invocation waits in its group, and the row of its object counts it. */
+  /** True if the invocation is included in its object's count of calls that wait in groups. */
   readonly isCounted?: boolean | undefined;
   /** The time at which a newer call of the singleton cancelled the invocation. */
   readonly replacedAtMs?: number | undefined;
@@ -109,7 +138,8 @@ export interface GroupMembership {
 const encoder = new TextEncoder();
 
 /**
- * Derives the id of a group. The id has a partition key that a call of this target could have.
+ * Derives the id of a call group. The id routes to a partition in which a call of `target` could
+ * run.
  *
  * @param target has no key if the group combines calls of several keys
  * @param name distinguishes the group from the other groups of the target
@@ -120,7 +150,10 @@ export function groupIdOf(target: InvocationTarget, name: readonly unknown[]): I
   return mintInvocationId(target, bucketIn(digest), digest);
 }
 
-/** Returns the bucket that puts calls of a plain service into the partition of their group. */
+/**
+ * Returns the partition-key bucket that routes a call of a plain service to the same partition as
+ * its call group.
+ */
 export function bucketOfGroup({ id }: CallGroup): number {
   return bucketIn(invocationIdToBytes(id).subarray(8));
 }

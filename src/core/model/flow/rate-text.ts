@@ -14,7 +14,10 @@ const UNIT_NAME = /^[a-z][a-z0-9_-]{0,31}$/;
  */
 const NUMBER_SUFFIX = /^(?:[kmb]|e\d.*)$/;
 const NUMBER = "(\\d{1,4}(?:\\.\\d+)?) ?";
-/** A lowercase `m` means minutes. */
+/**
+ * Matches a duration in years, months and days. Months are `mo` or `M`, since a lowercase `m` means
+ * minutes.
+ */
 const MONTHS_AND_YEARS = new RegExp(
   `^P?(?:${NUMBER}[yY](?:ears?|rs?)?,? ?)?(?:${NUMBER}(?:[mM]o(?:nths?|ns?|s)?|M),? ?)?` +
     "(?:(\\d{1,4}) ?[dD](?:ays?)?)?$",

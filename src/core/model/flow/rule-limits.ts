@@ -1,6 +1,6 @@
 /**
- * The quantities that a rule can limit. The stored rules, their records and their rows all take
- * their fields from here, so a new field does not compile until each of them handles it.
+ * The quantities that a flow-control rule can limit. All stored forms of a rule derive their fields
+ * from this type, so a new field does not compile until each form handles it.
  */
 export interface RuleLimits {
   /** Invocations that may run at a time. */

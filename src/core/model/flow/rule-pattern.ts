@@ -1,6 +1,7 @@
 /**
- * Converts rule patterns between their written and stored forms. A written pattern may contain a
- * template's value, as in `mail/ada@example.com`.
+ * Converts the path pattern of a flow-control rule between its written and stored forms. The
+ * written form may contain arbitrary user values, as in `mail/ada@example.com`, which are stored as
+ * hashes.
  */
 import { asLimitComponent } from "./call-template.ts";
 import { LIMIT_COMPONENTS_MAX } from "./flow-metadata.ts";
@@ -42,7 +43,10 @@ function findPartProblem(part: string): string | undefined {
   return /[\p{C}\uFFFD]/u.test(part) ? "it has an invisible or damaged character" : undefined;
 }
 
-/** Replaces the hashes in a path with the corresponding texts from its rule's written pattern. */
+/**
+ * Makes a limit path readable: replaces its hashed components with the texts that the operator
+ * wrote in the matching rule's pattern.
+ */
 export function unhashPath(path: string, written: string | undefined): string {
   const texts = written?.split("/") ?? [];
   return path

@@ -9,7 +9,8 @@ import { serviceBucketOf, writePartitionKey } from "./partition-key.ts";
 const partitionKey = new Uint8Array(8);
 const digest = new Uint8Array(32);
 /**
- * Scratch buffer that fits nearly all identities. A `TextEncoder` would double the cost of an id.
+ * Scratch buffer for the UTF-8 input of the id's hash, large enough for nearly all calls. Using a
+ * `TextEncoder` instead would double the time to derive an id.
  */
 const scratch = new Uint8Array(1024);
 

@@ -28,7 +28,7 @@ function formatId(partitionKey: Uint8Array, uuid: Uint8Array, uuidOffset: number
   writeBase62(partitionKey, 0, KEY_FIELD);
   writeBase62(uuid, uuidOffset, UUID_FIELD);
   // A single `fromCharCode` makes a flat string. Concatenation would leave a rope, which is slow to
-  // read. The brand marks that the text came from here or from the parser.
+  // read. Only this function and the parser may cast to the branded type.
   return String.fromCharCode(...codes) as InvocationId;
 }
 

@@ -28,7 +28,10 @@ export function servicePartitionKey(service: string, bucket: number): bigint {
   return asBigint((target) => hashServiceBucket(service, bucket, target));
 }
 
-/** Bucket of an idempotency key. */
+/**
+ * Hashes an idempotency key to one of the buckets that spread a plain service's calls over the
+ * partitions.
+ */
 export function serviceBucketOf(idempotencyKey: string): number {
   const bytes = scratchFor(idempotencyKey.length);
   const end = writeString(idempotencyKey, bytes, 0);

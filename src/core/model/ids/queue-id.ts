@@ -16,13 +16,16 @@ export interface QueuedInvocation {
   readonly limitKey: string | undefined;
 }
 
-/** The partition key's digits in an invocation id run from `ID_PREFIX` to `ID_KEY_END`. */
+/**
+ * The length of an invocation id's prefix. The digits of the partition key follow, up to
+ * `ID_KEY_END`.
+ */
 const ID_PREFIX = "inv_1".length;
 const ID_KEY_END = ID_PREFIX + 11;
 
 /**
- * The layout of a queue id: the range of an invocation id that it copies as its partition key, and
- * the width of the number that follows.
+ * The layout of a queue id. It copies the characters `keyStart` to `keyEnd` of an invocation id,
+ * which are the partition key, and ends with a queue number of `numberDigits` digits.
  */
 export const QUEUE_ID_PARTS = {
   keyStart: ID_PREFIX,

@@ -62,7 +62,7 @@ export function parseResourceId(type: UlidResource, text: string): ParsedId<Uint
 
 /** Makes a deployment id from a fresh ULID. */
 export function deploymentIdFromUlid(ulid: Uint8Array): DeploymentId {
-  // The brand marks that the text came from here or from the parser.
+  // Only this function and the parser may cast to the branded type.
   return formatResourceId("dp", ulid) as DeploymentId;
 }
 

@@ -21,8 +21,8 @@ export function errorFingerprint({ failure, relatedCommandIndex }: AttemptFailur
 }
 
 /**
- * An event of an attempt. The invoker reports events in stream order, and they take effect through
- * the log.
+ * An event of one attempt to run a handler. The invoker reports events in the order in which they
+ * happened, and they take effect through the log.
  */
 export type AttemptEvent =
   | {
@@ -46,7 +46,10 @@ export type AttemptEvent =
       readonly result: InvocationResult;
       /** Respond with ProposeRunCompletionAck instead of the full notification (protocol v7). */
       readonly ackOnly: boolean;
-      /** Set if the step failed terminally with an error that makes a limit back off. */
+      /**
+       * Set if the step failed terminally with an error that a flow-control rule lists in
+       * `back_off_on`.
+       */
       readonly rejection?: BackOffError | undefined;
     }
   | {
@@ -54,8 +57,8 @@ export type AttemptEvent =
       readonly future: Future;
       readonly recordEvent: boolean;
       /**
-       * Completions and signals that the handler awaited in a race since the invoker got the
-       * invocation, and no longer awaits.
+       * Completions and signals that the handler awaited earlier as part of a race, and no longer
+       * awaits. Covers only the time since the invoker received the invocation.
        */
       readonly earlierRaces?: Future | undefined;
     }
@@ -64,23 +67,29 @@ export type AttemptEvent =
       readonly kind: "fail-attempt";
       readonly cause: AttemptFailure;
       /**
-       * Store a journal event even if the failure repeats the previous one. Earlier versions cannot
-       * do that.
+       * If true, the failure is stored as a journal event even if it repeats the previous failure.
+       * Earlier versions do not support this flag.
        */
       readonly isOwnEvent?: boolean | undefined;
-      /** Only for an invocation under a limit. */
+      /** Describes the failure for flow control. Set only if a limit applies to the invocation. */
       readonly limits?: AttemptFailureReport | undefined;
     }
-  /** The deployment has started the work that limits granted in the records up to this index. */
+  /**
+   * The deployment has started the work that flow control granted in the log records up to the
+   * index `upTo`.
+   */
   | { readonly kind: "started"; readonly upTo: number }
-  /** A retry is due, and waits until the limits of the invocation grant it. */
+  /**
+   * A retry is due, and the invoker requests permission for it from the invocation's flow-control
+   * limits.
+   */
   | { readonly kind: "ask-limits"; readonly number: number }
   | {
       readonly kind: "pause";
       readonly cause: AttemptFailure | undefined;
       /**
-       * An operator requested the pause, and no attempt is running. The invocation may have been
-       * resumed since.
+       * True if an operator requested this pause while no attempt was running. The invocation may
+       * have been resumed before the event is applied.
        */
       readonly isAskedFor?: boolean | undefined;
     }
@@ -88,6 +97,9 @@ export type AttemptEvent =
 
 /** Options for recording the end of an invocation. */
 export interface EndOptions {
-  /** Store whether the invocation failed because it was cancelled. Earlier versions cannot. */
+  /**
+   * If true, the completed status records whether the invocation failed because it was cancelled.
+   * Earlier versions do not support this flag.
+   */
   readonly notesCancel?: boolean | undefined;
 }

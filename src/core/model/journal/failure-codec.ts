@@ -75,7 +75,10 @@ export function clampFailureCode(code: number): number {
   return code > FAILURE_CODE_MAX ? 500 : code;
 }
 
-/** Size of a message with two strings of these sizes, the fields 1 and 2: headers and metadata. */
+/**
+ * Returns the encoded size of a protobuf message with two string fields, such as a header or a
+ * metadata entry.
+ */
 function stringPairSize(firstBytes: number, secondBytes: number): number {
   return (
     (firstBytes === 0 ? 0 : lengthDelimitedSize(firstBytes)) +

@@ -27,7 +27,10 @@ const INVOCATION_ID_COMPLETION = 0x50;
 const RESULT_COMPLETION = 0x58;
 const EMPTY = new Uint8Array(0);
 
-/** Headers are encoded here first, since a copy costs less than measuring each text twice. */
+/**
+ * Scratch buffer for the headers of an Input command. Encoding them here and copying them is
+ * cheaper than measuring each string twice.
+ */
 const inputHeaders = new ByteWriter();
 
 /**
@@ -136,7 +139,7 @@ export function completionIdsOfCommand(type: number, body: Uint8Array): readonly
 
 /** Completion id of the result of a command that has one. */
 export function resultCompletionOf(body: Uint8Array): number {
-  // Only calls have a second completion id, and passing the type `run` skips it.
+  // Treat the command as a `run`, so that the extra completion id of a call is ignored.
   return completionIdsOfCommand(COMMAND_TYPES.run, body)[0] ?? 0;
 }
 

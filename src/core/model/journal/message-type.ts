@@ -23,8 +23,8 @@ export const COMMAND_TYPES = {
 } as const;
 
 /**
- * The tags of the fields in which a message holds user contents. All other fields hold only names
- * and numbers.
+ * The protobuf tags of the fields in which a journal message holds user data. All other fields hold
+ * only names and numbers.
  */
 export interface ContentTags {
   /** The tag of a field that is a Value message. */
@@ -71,9 +71,15 @@ export const NOTIFICATION_TYPES = {
   signal: 0xfbff,
 } as const;
 
-/** Used instead of a notification type when the result goes to a schedule, which has no journal. */
+/**
+ * A pseudo notification type for a result that goes to the schedule that made the call, instead of
+ * into a caller's journal.
+ */
 export const SCHEDULE_RESULT = 0xf000;
-/** Used instead of a notification type when the result ends a call that waits in a group. */
+/**
+ * A pseudo notification type for a result that ends a call waiting in a debounce, batch or
+ * singleton.
+ */
 export const GROUP_RESULT = 0xf020;
 
 /** Index of the built-in signal that cancels an invocation. */

@@ -57,6 +57,6 @@ function readField(text: string): AboutPath | undefined {
   const path = readSteps(written);
   if (path === undefined) return undefined;
   const name = label?.trim() ?? path.findLast((step) => typeof step === "string");
-  // The whole input is `$`, and needs a name.
+  // An empty path selects the whole input. It must be written as `$`, and needs an explicit label.
   return name && (path.length > 0 || text.endsWith("$")) ? { name, path } : undefined;
 }

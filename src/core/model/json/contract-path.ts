@@ -10,23 +10,29 @@ export interface ContractField {
   readonly hasPresence: boolean;
   /** The default value, in the form that `canonicalValue` returns. */
   readonly defaultValue: string;
-  /** The names of the values of an enum, by their numbers and their aliases. */
+  /** For an enum field: maps each number and alias to the name of its enum value. */
   readonly names?: ReadonlyMap<string, string>;
 }
 
-/** A path of a template, looked up in a message. */
+/** The result of looking up a template's path in a protobuf message type. */
 export interface ContractPath {
-  /** Each step that names a field has all spellings of that field. */
+  /**
+   * The segments of the path. A segment that names a field lists all accepted spellings of that
+   * field.
+   */
   readonly steps: JsonPath;
   /** Undefined if the message lacks the path, or allows any value at it. */
   readonly field?: ContractField | undefined;
-  /** Says which step the message lacks, and what to write instead. */
+  /**
+   * Set if the path is invalid: says which segment the message type lacks, and what to write
+   * instead.
+   */
   readonly problem?: string;
 }
 
 export type FindContractPath = (path: AboutPath["path"]) => ContractPath;
 
-/** The messages of the method that calls a handler. */
+/** Path lookups in the request and response message types of a handler's gRPC method. */
 export interface HandlerMessages {
   readonly input: FindContractPath;
   readonly result: FindContractPath;

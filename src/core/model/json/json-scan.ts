@@ -10,7 +10,8 @@
 export const NOT_JSON = Symbol("not JSON");
 
 /**
- * Member names and list indexes. A step with several names selects the first that the object has.
+ * A path into JSON, as member names and list indexes. If a segment lists several names, it selects
+ * the first of them that the object has.
  */
 export type JsonPath = readonly (string | number | readonly string[])[];
 

@@ -9,22 +9,34 @@ import { GROUP_CALLS_MAX } from "../flow/group.ts";
 
 /** The prefix of every encrypted value: a byte that never occurs in UTF-8, then `SEAL`. */
 const MARK = [0xf5, 0x53, 0x45, 0x41, 0x4c] as const;
-/** Bytes of the mark and the kind. */
+/** The size of the header of an encrypted value: the magic prefix and the kind byte. */
 export const ENCRYPTED_MARK_BYTES = 6;
 
 /** The kinds of encrypted values. The kind is the byte after the mark. */
 export const ENCRYPTED_KINDS = {
   /** An ordinary value, encrypted as a whole. */
   value: 0x54,
-  /** The body of an Input: headers and payload of a call. */
+  /** The body of an Input command: the headers and payload of a call. */
   input: 0x49,
-  /** An encrypted value that gets the due time of a schedule; see `withDueTime`. */
+  /**
+   * An encrypted payload of a schedule, to which the due time is added on decryption; see
+   * `withDueTime`.
+   */
   due: 0x44,
-  /** The lists of a batch, each encrypted separately. They decrypt to one list. */
+  /**
+   * The input lists of a batch's calls, each encrypted separately. They decrypt to one concatenated
+   * list.
+   */
   joined: 0x4a,
-  /** The result of a batch, followed by each call's part. It decrypts to the whole result. */
+  /**
+   * The whole result of a batch, followed by each batched call's part of it. The value decrypts to
+   * the whole result.
+   */
   divided: 0x50,
-  /** A handler's read of a stream, in plain and encrypted parts. They decrypt to one text. */
+  /**
+   * The result of a handler's read from a stream, made of plain and encrypted parts. The parts
+   * decrypt to one text.
+   */
   spliced: 0x43,
   /** A password or similar secret in a metadata document. It is never decrypted as user content. */
   secret: 0x53,
@@ -47,13 +59,13 @@ export interface ContentOwner {
   /** The scope whose key encrypts the contents. */
   readonly scope: string | undefined;
   /**
-   * The ids of outgoing events depend on their stored contents. Within one lineage, equal contents
-   * of events therefore encrypt to equal bytes.
+   * The invocation's name that survives a restore (its lineage). Event ids are derived from the
+   * stored bytes, so equal event contents must encrypt to equal bytes within one lineage.
    */
   readonly lineage?: string | undefined;
   /** An event rule puts the invocation's result into an outgoing event. */
   readonly sendsResult?: boolean | undefined;
-  /** For a batch, the lengths of the lists into which its result is divided. */
+  /** For a batch: the number of result items that each batched call gets. */
   readonly parts?: readonly number[] | undefined;
 }
 
@@ -76,7 +88,10 @@ export function markEncrypted(bytes: Uint8Array, kind: number): void {
   bytes[MARK.length] = kind;
 }
 
-/** The due time that an encrypted JSON object gets as a member when it is decrypted. */
+/**
+ * A schedule's due time, and the name of the member under which it is added to an encrypted JSON
+ * payload on decryption.
+ */
 export interface DueTime {
   readonly member: string;
   readonly due: string;

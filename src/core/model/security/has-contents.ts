@@ -1,6 +1,9 @@
 import type { Failure } from "../failure.ts";
 
-/** The recursion limit: deep enough for every record and row, and it stops recursive types. */
+/**
+ * The depth at which the type check stops. It covers every log record and row type, and keeps
+ * recursive types from looping.
+ */
 type Deepest = 8;
 
 type ContentsIn<T, Depth extends readonly unknown[]> = Depth["length"] extends Deepest

@@ -20,7 +20,10 @@ export interface AccessPatterns {
 
 /** The restrictions of a token or a person. */
 export interface TokenRestrictions extends AccessPatterns {
-  /** For a person in several groups, one of these alternatives must also match as a whole. */
+  /**
+   * For a person in several identity-provider groups: alternative sets of patterns, one of which
+   * must also match completely.
+   */
   readonly anyOf?: readonly AccessPatterns[] | undefined;
 }
 
@@ -38,7 +41,10 @@ export interface AccessRights {
   readonly grants?: readonly RestrictedRole[] | undefined;
 }
 
-/** Maps the singular word that users write for a kind of pattern to its field. */
+/**
+ * Maps the words `service`, `scope` and `key`, which users write in restrictions, to the fields of
+ * `AccessPatterns`.
+ */
 export const RESTRICTION_KINDS = { service: "services", scope: "scopes", key: "keys" } as const;
 
 /**

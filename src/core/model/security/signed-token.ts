@@ -1,6 +1,6 @@
 /** Redacts signed tokens in texts. `security/signing/` creates and verifies them. */
 
-/** Every signed token begins with this, and no token of a caller does. */
+/** The prefix of every signed token. No API token of a client begins with it. */
 export const SIGNED_TOKEN_PREFIX = "stet_signed.";
 
 /** Also matches a truncated token, and a token whose punctuation a proxy has percent-encoded. */

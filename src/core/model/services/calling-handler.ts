@@ -1,4 +1,7 @@
-/** Types that determine the scope and the release side of the calls that a handler makes. */
+/**
+ * Types that describe a calling handler. They determine the scope of its calls, and whether those
+ * go to the new or old deployment of a gradual release.
+ */
 import type { ReleaseSide } from "../command.ts";
 import type { DeploymentId } from "../ids/id-types.ts";
 import type { InvocationTarget } from "../invocation-target.ts";
@@ -8,7 +11,10 @@ export interface ScopeRule {
   readonly inherits: boolean;
   /** A call that still has no scope after inheritance is refused. */
   readonly isRequired: boolean;
-  /** The service's handlers can use only the streams, lists and links of their own scope. */
+  /**
+   * The service's handlers can use only the streams, object lists and signed links of their own
+   * scope.
+   */
   readonly isConfined: boolean;
 }
 
@@ -17,6 +23,9 @@ export interface CallingHandler {
   /** The rule of the caller's service, in the deployment that the caller runs on. */
   readonly scopeRule?: ScopeRule | undefined;
   readonly deploymentId?: DeploymentId | undefined;
-  /** Undefined unless a gradual release counts its attempt. */
+  /**
+   * Says whether the caller runs on the new or the old deployment of a gradual release. Undefined
+   * unless such a release counts the caller's attempt.
+   */
   readonly side?: ReleaseSide | undefined;
 }

@@ -33,7 +33,10 @@ export interface IndexField {
   readonly source: string;
 }
 
-/** Every index has this field. All objects have the same value in it, so it sorts them by key. */
+/**
+ * The source of a pseudo field that every object index has. All objects have the same value in it,
+ * so it lists them in key order.
+ */
 export const KEY_SOURCE = "[]";
 
 /** A value as an index stores it. A missing value, a list and an object become `null`. */
@@ -47,7 +50,10 @@ export const UNREADABLE_INDEX_VALUE = "\udfff";
 
 const DAY_MS = 24 * 60 * 60_000;
 const EXPIRY_MS = { min: 1_000, max: 100 * 366 * DAY_MS };
-/** A longer text is kept as its start and a hash. */
+/**
+ * The longest string that an object index stores in full. A longer one is stored as its beginning
+ * plus a hash.
+ */
 export const TEXT_LENGTH_MAX = 200;
 const SHORTENED = new RegExp(`^.{${TEXT_LENGTH_MAX}}…[\\da-z]{1,13}$`, "s");
 

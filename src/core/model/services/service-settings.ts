@@ -34,7 +34,8 @@ interface ServiceSetting {
 
 const SETTINGS = [
   {
-    // A private service hides all its handlers, and the configuration has no default.
+    // `public` is special: making a service private hides all its handlers, and the server
+    // configuration has no default for it.
     key: "public",
     type: "boolean",
     name: "public",

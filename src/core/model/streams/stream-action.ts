@@ -6,7 +6,10 @@ import type { InvocationId } from "../ids/id-types.ts";
 import type { StreamAddress, StreamOffset } from "./stream.ts";
 import type { StreamMessages } from "./stream-messages.ts";
 
-/** The stream settings of the node that received a request. They go into the request's record. */
+/**
+ * The size and retention limits for streams, from the settings of the node that received a request.
+ * They are copied into the request's log record.
+ */
 export interface StreamBounds {
   readonly bytesMax: number;
   readonly producersMax: number;
@@ -46,21 +49,25 @@ export type StreamWrite =
       /** The header `Stream-Seq`. */
       readonly order: string | undefined;
       readonly producer: StreamProducer | undefined;
-      /** The id of the draft that the messages belong to. A draft cannot close its stream. */
+      /**
+       * The id of the draft (a step's uncommitted messages) that these messages belong to. An
+       * append to a draft cannot close the stream.
+       */
       readonly draft: string | undefined;
     }
   | { readonly kind: "delete" }
-  /** Creates an empty JSON stream unless there is a stream of any kind. */
+  /** Creates an empty JSON stream, unless the stream already exists with any content type. */
   | { readonly kind: "ensure" }
-  /** Discards the writer's draft, and begins another. */
+  /** Discards the writer's uncommitted messages (its draft), and begins a new draft. */
   | { readonly kind: "begin"; readonly writer: string }
   /** Records a read, which extends a TTL. */
   | { readonly kind: "touch" }
-  /** Replaces a write of a batch that the leader has refused. */
+  /** Stands in for a write that the leader refused before it proposed the batch. */
   | { readonly kind: "refuse"; readonly code: ErrorCode; readonly message: string };
 
 /**
- * A handler's call of the built-in streams object. Most calls create a JSON stream if none exists.
+ * A handler's call of the built-in virtual object `stet.streams`. Most calls create a JSON stream
+ * if none exists.
  */
 export type StreamCall =
   | { readonly kind: "append"; readonly messages: StreamMessages }
@@ -74,9 +81,12 @@ export type StreamCall =
   | {
       readonly kind: "open";
       readonly writer: string;
-      /** Extra JSON members for the writer's reset messages, without the surrounding braces. */
+      /**
+       * Extra JSON members, without braces, for the reset messages that tell readers to discard
+       * this writer's uncommitted messages.
+       */
       readonly reset: Uint8Array;
-      /** Whether a draft stays if the writer ends without a commit. */
+      /** Whether uncommitted messages stay in the stream if the writer ends without a commit. */
       readonly keeps: boolean;
     }
   /** Reads from an offset, or from the start if there is none. */
@@ -86,10 +96,16 @@ export type StreamCall =
   | {
       readonly kind: "commit";
       readonly draft: string;
-      /** The number of messages that the step has sent, if the handler knows it. */
+      /**
+       * The number of messages that the step has appended to the draft being committed, if the
+       * handler knows it.
+       */
       readonly count: number | undefined;
     }
-  /** Ends the caller's writer without a commit. */
+  /**
+   * Closes the stream writer that the calling invocation has opened, without committing its
+   * messages.
+   */
   | { readonly kind: "abandon" };
 
 /** A handler's call for one stream. */
@@ -99,7 +115,8 @@ export interface StreamRequest {
   readonly bounds: StreamBounds;
   readonly action: StreamCall;
   /**
-   * The result to return on success, if it contains a signed token, which only the node can make.
+   * The result to return on success. Set only if it contains a signed token, which the node must
+   * prepare because the state machine cannot sign.
    */
   readonly answer: Uint8Array | undefined;
 }
@@ -107,7 +124,7 @@ export interface StreamRequest {
 /** A handler's call of `stet.streams` or `stet.links`. */
 export type BuiltInRequest =
   | StreamRequest
-  /** The node has computed the result itself. */
+  /** The node has already computed the result, so the partition has nothing to carry out. */
   | { readonly kind: "answered"; readonly result: InvocationResult };
 
 export interface StreamRefusal {
@@ -128,7 +145,10 @@ export interface StreamSuccess {
   readonly isClosed: boolean;
   /** The highest sequence number of the requesting producer. */
   readonly sequence?: number | undefined;
-  /** The id of the new draft, in response to `begin`. */
+  /**
+   * In the response to `begin`: the id of the new draft, under which the writer appends uncommitted
+   * messages.
+   */
   readonly draft?: string | undefined;
 }
 
@@ -137,7 +157,8 @@ export type StreamOutcome = StreamSuccess | StreamRefusal;
 /** Writes that one node has collected for one partition. It sends one batch at a time. */
 export interface StreamBatch {
   /**
-   * Identifies one run of the sending node. Together with `number`, it detects a repeated batch.
+   * Identifies the sending node's process, and changes when it restarts. Together with `number`, it
+   * detects a repeated batch.
    */
   readonly sender: string;
   readonly number: number;

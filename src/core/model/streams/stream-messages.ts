@@ -43,7 +43,7 @@ export function readJsonMessages(body: Uint8Array): StreamMessages | string {
   const messages: readonly unknown[] = Array.isArray(value) ? value : [value];
   if (messages.some(isReset)) return 'only Stet can append a message with "stet": "reset"';
   const inside = Array.isArray(value) ? text.trim().slice(1, -1).trim() : text.trim();
-  // JSON has line breaks only between its tokens.
+  // Removing line breaks is safe, since valid JSON has them only between tokens.
   const line = inside.replace(/[\r\n]\s*/g, "");
   const isWhole = line.length === text.length && body[0] !== BYTE_ORDER_MARK_START;
   return { data: isWhole ? body : encoder.encode(line), count: messages.length };

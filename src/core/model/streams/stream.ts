@@ -36,7 +36,9 @@ export interface StreamAddress {
 export interface StreamOffset {
   /** The number of appends before this offset. */
   readonly position: number;
-  /** Distinguishes the offset from the same position in another history of the stream. */
+  /**
+   * Detects an offset that has the same position but comes from a diverged history of the stream.
+   */
   readonly hash: number;
 }
 
@@ -57,12 +59,12 @@ export function findAddressProblem({ scope, name }: StreamAddress): string | und
   if (utf8Length(name) > NAME_BYTES_MAX) {
     return `the name of a stream can have at most ${NAME_BYTES_MAX} bytes`;
   }
-  // Without a scope in front of it, such a name would be parsed as a scope.
+  // A leading `@` marks a scope, so a name without a scope must not begin with it.
   if (scope === undefined && name.startsWith("@")) {
     return 'without a scope, the name of a stream cannot begin with "@"';
   }
   if (/[\p{Cc}\p{Cs}]/u.test(name)) return "the name of a stream cannot have control characters";
-  // Browsers and proxies would rewrite such a path.
+  // Browsers and proxies would normalise a URL path with an empty, `.` or `..` segment.
   if (!name.split("/").every(isSegment)) {
     return 'no part of the name of a stream can be empty, "." or ".."';
   }

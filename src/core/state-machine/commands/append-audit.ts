@@ -13,11 +13,14 @@ import type { Turn } from "../turn.ts";
 /** A segment is removed as a whole, so entries may stay this much longer. */
 const SEGMENT_MS = 24 * 60 * 60_000;
 const SEGMENT_BYTES = 1024 * 1024;
-/** A change that stays open for longer is given up: its node must have died. */
+/**
+ * An audited operation whose end is not reported within this time is logged with an unknown result,
+ * since its node must have died.
+ */
 const OPEN_MS_MAX = 60 * 60_000;
 /**
- * The number of a node's earlier runs whose batches could still arrive. Requests are retried for 30
- * s.
+ * The number of a node's earlier processes that are remembered, since their batches could still
+ * arrive. Requests are retried for 30 s.
  */
 const RUNS_KEPT = 16;
 /** Stands for the hash before the first entry. */

@@ -132,8 +132,8 @@ function applyEvent(
 }
 
 /**
- * Kills a replaced call that keeps failing or would pause, since a newer call of its singleton
- * waits for it. Returns true if it did.
+ * Kills a singleton's call that a newer call has replaced, if it keeps failing or would pause,
+ * since the newer call waits for it. Returns true if it killed the call.
  */
 function killsReplaced(turn: Turn, progress: Progress, event: AttemptEvent): boolean {
   if (event.kind !== "fail-attempt" && event.kind !== "pause") return false;

@@ -50,8 +50,8 @@ export function applyPutSchedule(turn: Turn, command: CommandOf<"put-schedule">)
 }
 
 /**
- * Makes a running backfill keep the old timing, since a new timing yields past times that were
- * never due.
+ * Returns the running backfill with the old timing attached if the timing changes. The new timing
+ * would yield past times that were never due.
  */
 function keepPast(
   { backfill, definition: { timing } }: ScheduleStatus,
@@ -81,14 +81,15 @@ function actOnDue(
     if (!isSameTiming(before.definition.timing, after.definition.timing)) {
       return fireDueTime(turn, id, after, firing, true);
     }
-    // Fire the timer immediately. More due times may have arrived since, and only the leader's plan
-    // finds those.
+    // Keep the overdue time and wake the schedule immediately. More due times may have arrived
+    // since, and only the leader computes those.
     return { ...after, next: { ...due, wakeMs: Math.min(due.wakeMs, turn.nowMs) } };
   }
-  // After an outage, more times are overdue. They are reported as skipped when the schedule
-  // resumes.
+  // The schedule is being paused while far behind, as after an outage. The overdue times are
+  // reported as skipped when it resumes.
   if (turn.nowMs - due.wakeMs > LATE_MS_MAX) return { ...after, next: due };
-  // Another due time may have arrived since. Resuming looks for all that follow this one.
+  // Queue this due time, and set `next` just after it. Resuming the schedule then finds any later
+  // due times that have arrived.
   const dueMs = due.dueMs + 1;
   return { ...after, next: { dueMs, wakeMs: dueMs }, waiting: [...after.waiting, firing] };
 }

@@ -12,7 +12,8 @@ import type { Turn } from "../turn.ts";
 const SINKS_MAX = 8;
 
 /**
- * Configures the feed or moves a sink. Replies `state-changed` if a conflicting record came first.
+ * Configures the change feed, or advances a destination's export position. Replies `state-changed`
+ * if a conflicting log record came first.
  */
 export function applyChangeLogCommand(turn: Turn, command: ChangeLogCommand): void {
   const isDone =

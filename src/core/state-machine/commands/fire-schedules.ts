@@ -24,7 +24,8 @@ function applyTurn(turn: Turn, due: ScheduleWakeUp): void {
   const status = turn.state.schedules.get(id);
   if (status?.incarnation !== incarnation || wakeTimeOf(status) !== wakeMs) return;
   if (isCurrent(due, status)) putSchedule(turn, id, status, afterTurn(turn, due, status));
-  // The timer has fired, and `putSchedule` sets a new one only if the wake time changes.
+  // Set the timer again if the wake time is unchanged: the old timer has fired, and `putSchedule`
+  // sets a new one only for a new wake time.
   const after = turn.state.schedules.get(id);
   if (after !== undefined && wakeTimeOf(after) === wakeMs) {
     turn.effects.push({ kind: "set-timer", timer: timerOf(id, wakeMs) });

@@ -156,8 +156,8 @@ function wake(turn: Turn, row: WakingRow): void {
       resume(turn, id, status);
     return;
   }
-  // If the row is imported twice, the command gets two completions, and the journal drops the
-  // second.
+  // Importing this row twice is harmless: the command gets two completions, and the journal drops
+  // the second.
   const { incarnation, target } = status.metadata;
   const waiter = { invocationId: id, completionId: row.completionId, incarnation };
   if (row.kind === "sleep") {

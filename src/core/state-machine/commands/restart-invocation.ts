@@ -81,7 +81,8 @@ function restartCompleted(
     turn.state.journals.append(id, index, { type, body, appendedAtMs: turn.nowMs });
   }
   const journal = positionAfter(prefix);
-  // The leader compares the state later, since values may be encrypted here.
+  // Only note that the object's state must be checked. The leader compares it later, since the
+  // values may be encrypted here.
   const isChecked = command.checksState === true && isExclusive(metadata.target);
   const checkedCommands = isChecked ? journal.commandCount : undefined;
   const restarted = { ...restartedMetadata(turn, command, metadata), checkedCommands };
@@ -117,8 +118,8 @@ function restartedMetadata(
     submission: undefined,
     hasClaims: undefined,
     streams: undefined,
-    // A restart does not expire the object: its kept steps may have seen another state, or renewed
-    // the object with a write.
+    // Restarting a `stet.on-expiry` call does not expire the object: the steps kept from the old
+    // journal may have seen another state, or renewed the object with a write.
     isExpiry: undefined,
   };
 }

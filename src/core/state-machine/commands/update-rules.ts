@@ -12,8 +12,8 @@ import type { Turn } from "../turn.ts";
  */
 export function applyUpdateRules(turn: Turn, command: CommandOf<"update-rules">): void {
   const before = turn.state.rules();
-  // A new leader may learn of the format later than its predecessor did. Keep the rule `waits`,
-  // since a partition never returns to an earlier format.
+  // A new leader may not know yet that the cluster's format was raised, and so omit the `waits`
+  // rule. Keep that rule, since a partition never returns to an earlier format.
   const kept = waitRuleOf(command.rules) === undefined ? waitRuleOf(before) : undefined;
   const rules = kept === undefined ? command.rules : [kept, ...command.rules];
   turn.state.setRules(rules);

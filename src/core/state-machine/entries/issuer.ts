@@ -4,7 +4,10 @@ import type { JournalDraft } from "../journal-draft.ts";
 /** The invocation whose handler issued the command; its entry is already in the journal. */
 export interface CommandIssuer {
   readonly id: InvocationId;
-  /** A command may replace this status. The record stores it afterwards. */
+  /**
+   * The invocation's status. Applying a command may replace it, and the caller stores it
+   * afterwards.
+   */
   status: InvokedStatus;
   readonly draft: JournalDraft;
 }

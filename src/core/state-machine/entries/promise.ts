@@ -38,14 +38,17 @@ export function listenTo(
   return undefined;
 }
 
-/** Adds a listener. A full list of listeners moves to a sink page. */
+/**
+ * Adds a listener to a promise. If the list is full, the existing listeners move to a separate row
+ * (a page).
+ */
 function addListener(
   turn: Turn,
   promise: PromiseStatus | undefined,
   added: PromiseListener,
 ): Pick<PromiseStatus, "listeners" | "listenerPage"> {
   const { listeners, listenerPage } = promise ?? { listeners: [], listenerPage: undefined };
-  // The reference to the previous page counts as one sink of the next page.
+  // The link to the previous page of listeners takes up one entry of the list.
   const count = listeners.length + (listenerPage === undefined ? 0 : 1);
   if (count < SINKS_MAX) return { listeners: [...listeners, added], listenerPage };
   const full = sinksOf({ listeners, listenerPage });

@@ -96,9 +96,9 @@ export function startOrWait(turn: Turn, candidate: AdmissionCandidate): void {
 }
 
 /**
- * Returns the path at which a call must wait for an operator, if its queue is paused or its service
- * is held. A held call without a limit takes no capacity from other calls, so only the leader holds
- * it back.
+ * Returns the pseudo limit path at which a call must wait for an operator, because its queue is
+ * paused or a paused cluster holds back its service. In the second case, a call without a limit
+ * gets no path: it takes no capacity from other calls, so the leader just does not run it.
  */
 function findHalt({ state }: Turn, { id, metadata }: AdmissionCandidate): string | undefined {
   const { service } = metadata.target;
@@ -134,7 +134,10 @@ function startWithTickets(turn: Turn, candidate: AdmissionCandidate): void {
   start(turn, { ...candidate, resumed }, allowAttempt(turn, candidate));
 }
 
-/** Starts an invocation that has all its tickets, unless its queue has been paused meanwhile. */
+/**
+ * Starts an invocation that all its limits have granted, unless its queue has been paused
+ * meanwhile.
+ */
 export function startGranted(turn: Turn, id: InvocationId, status: InboxedStatus): void {
   const { metadata, sinks, resumed } = status;
   // An invocation whose limits granted it immediately does not count as having waited.
@@ -157,9 +160,9 @@ export function startGranted(turn: Turn, id: InvocationId, status: InboxedStatus
 }
 
 /**
- * Makes an invocation wait in order of arrival.
+ * Adds an invocation to the first-come, first-served queue of a path.
  *
- * @param path a scope, or the path of a pause
+ * @param path a scope, or the pseudo path of a paused queue or service
  */
 function wait(turn: Turn, path: string, candidate: AdmissionCandidate): void {
   const { id, metadata } = candidate;
@@ -189,8 +192,8 @@ function putWaiting(turn: Turn, candidate: AdmissionCandidate, sequence: number)
 }
 
 /**
- * Removes an invocation from the queue in order of arrival. Tickets are withdrawn separately, by
- * `releaseLimits`.
+ * Removes an invocation from the first-come, first-served queue in which it waits. Its tickets
+ * (requests to limits) are withdrawn separately, by `releaseLimits`.
  */
 export function leaveLimitQueue(
   turn: Turn,
@@ -277,7 +280,10 @@ export function releaseLimits(
   else returnOnEnd(turn, { id, metadata }, why === "success");
 }
 
-/** Frees the slots of its scope that an invocation has taken without a ticket. */
+/**
+ * Frees the concurrency slots that an invocation has taken directly in its scope, without a ticket
+ * to the limit's coordinator.
+ */
 export function releaseDirectSlots(
   turn: Turn,
   id: InvocationId,
@@ -292,8 +298,8 @@ export function releaseDirectSlots(
   releaseSlots(turn, metadata);
   if (turn.state.limits.blocks.rows.size > 0)
     unblockPath(turn, limitPaths(metadata).at(-1) as string);
-  // One invocation's slots let at most one waiter start: the levels are nested, and that waiter
-  // takes a slot of the topmost level that was full.
+  // At most one waiter can start: the freed slots belong to nested limit paths, and that waiter
+  // takes the slot of the topmost path that was full.
   offerSlots(turn, scope, 1);
 }
 
@@ -351,7 +357,8 @@ export function releaseLock(turn: Turn, instance: string): void {
       return;
     }
     if (mutations === MUTATIONS_PER_RECORD_MAX) {
-      // The ended invocation keeps the lock until the later record, so that no new call overtakes.
+      // Continue in a later log record. The ended invocation keeps the lock until then, so that no
+      // new call overtakes the queue.
       const targetId = turn.state.objects.lock(instance) as InvocationId;
       sendLater(turn, { kind: "release-lock", targetId, instance });
       return;

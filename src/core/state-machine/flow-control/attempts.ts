@@ -9,14 +9,18 @@ import { ruledLevels } from "./levels.ts";
 import { returnOnFailure } from "./returns.ts";
 import { hasWaitRule } from "./wait-rule.ts";
 
-/** An invoked invocation, whose status the caller stores. */
+/**
+ * An invocation with the status `invoked`. Functions may replace `status`, and their caller stores
+ * it.
+ */
 interface Running {
   readonly id: InvocationId;
   status: InvokedStatus;
 }
 
 /**
- * Creates the claims of a running invocation that started without limits and now comes under one.
+ * Creates the flow-control state (`Claims`) of a running invocation, unless it exists. An
+ * invocation that started without limits has none.
  */
 export function ensureClaims(turn: Turn, running: Running): void {
   const { id, status } = running;
@@ -48,8 +52,8 @@ export function applyAskLimits(turn: Turn, running: Running, askNumber: number):
   if (hadClaims && !owesStart && hasWaitRule(turn.state)) {
     changeClaims(turn, id, { isInterrupted: true });
   }
-  // The call keeps its slots only if it needs no units, since a budget could make it wait until
-  // tomorrow.
+  // Free the call's concurrency slots if its retry needs a rate or budget, since a budget could
+  // make it wait until tomorrow.
   const needsUnits = tickets.some(({ ticket }) =>
     ruledLevels(turn.state.rules(), ticket.path).some(({ isMetered }) => isMetered),
   );

@@ -34,9 +34,9 @@ export function fireClaimsTimer(turn: Turn, id: InvocationId, timeMs: number): v
 }
 
 /**
- * Returns the waiting tickets of a retry that already holds some of its permits of the same limit.
- * These tickets must lose their queue position, or they would take the slots that the retry is
- * freeing for another such call.
+ * If a retry has reacquired only some of its permits under one limit, returns its tickets that
+ * still wait for the rest. They must leave the queue, or they would take the slots that this retry
+ * is freeing for another retry in the same situation.
  */
 function queuedForOwnSlots({ tickets }: Claims): readonly HeldTicket[] {
   const retaken = tickets.filter(isRetaken);
@@ -76,7 +76,10 @@ function requestAgain(turn: Turn, id: InvocationId, awaited: HeldTicket): void {
   continueWaiting(turn, id, turn.state.invocations.get(id) as InvocationStatus);
 }
 
-/** Returns whether `reviewClaims` may change these claims. The leader proposes only such rows. */
+/**
+ * Returns whether `reviewClaims` may change an invocation's flow-control state under the current
+ * rules. The leader proposes a review only for such invocations.
+ */
 export function needsReview(rules: readonly PartitionRule[], claims: Claims): boolean {
   const awaited = awaitedTicket(claims);
   const mayBeCancelled =
@@ -91,16 +94,16 @@ export function needsReview(rules: readonly PartitionRule[], claims: Claims): bo
 }
 
 /**
- * Recognises a pending request from format 5, which stored no time and left requests in place at a
- * cancellation.
+ * Returns whether a pending permit request was stored in data format 5. That format stored no
+ * request time, and did not withdraw requests on cancellation.
  */
 function isOldRequest({ completionId, askedMs }: Permit): boolean {
   return completionId !== undefined && askedMs === undefined;
 }
 
 /**
- * Returns whether a resumed call, which needs no units, is queued among first starts that a new
- * rate or budget may block.
+ * Returns whether a resumed call, which needs only a concurrency slot, is queued together with new
+ * calls that a newly added rate or budget may block.
  */
 function waitsBehindUnits(rules: readonly PartitionRule[], held: HeldTicket | undefined): boolean {
   if (held?.queuesWithStarts !== true) return false;
@@ -129,7 +132,8 @@ export function applyReviewClaims(turn: Turn, command: CommandOf<"review-claims"
 function holdBack(turn: Turn, id: InvocationId, neverStarted: boolean): void {
   const status = turn.state.invocations.get(id);
   if (status?.kind === "invoked") {
-    // A call that began before its scope had a rule holds the scope's slot without a ticket.
+    // A call that began before its scope had a rule holds its concurrency slot directly, without a
+    // ticket. Free that slot too.
     const running = { id, status };
     ensureClaims(turn, running);
     turn.state.invocations.put(id, running.status);
@@ -148,7 +152,8 @@ function reviewClaims(turn: Turn, id: InvocationId): void {
   const { tickets, awaited } = claimsOf(state, id);
   const freed = tickets.filter((held) => isNoLongerKept(rules, held));
   if (status.kind === "invoked" || awaited !== undefined) {
-    // The current or next attempt needs those slots, and frees them like ordinary slots.
+    // The rule no longer holds these slots until the invocation ends. The current or next attempt
+    // still needs them, so turn them into ordinary slots.
     const asRun = (held: HeldTicket) => ({ ...held, purpose: "run" }) as const;
     const changed = tickets.map((held) => (freed.includes(held) ? asRun(held) : held));
     if (freed.length > 0) changeClaims(turn, id, { tickets: changed });

@@ -69,8 +69,8 @@ export function deleteClaims(turn: Turn, id: InvocationId): void {
 }
 
 /**
- * Returns the time of the claims' single timer: the earliest end of a lease or of a wait for a
- * permit.
+ * Returns an invocation's next flow-control deadline: the end of its lease on slots, or the timeout
+ * of a permit request, whichever is first. One timer serves both.
  */
 export function deadlineOf({ leaseUntilMs, permits }: Claims): number | undefined {
   let firstMs = leaseUntilMs;
@@ -94,7 +94,7 @@ function moveTimer(
   effects.push({ kind: "set-timer", timer });
 }
 
-/** The ticket that the next attempt waits for. */
+/** Returns the ticket (request to a limit) that the invocation's next attempt waits for. */
 export function awaitedTicket({ tickets, awaited }: Claims): HeldTicket | undefined {
   return tickets.find(({ ticket }) => ticket.number === awaited);
 }
@@ -140,7 +140,10 @@ export function grantOf(turn: Turn, id: InvocationId, askNumber: number | undefi
   return { index: turn.logIndex, atMs: turn.nowMs, askNumber, owesReport, backOffOn };
 }
 
-/** Replies to the sends that wait for a limit's decision that the invocation is accepted. */
+/**
+ * Replies "accepted" to the clients whose one-way calls were waiting to learn whether a limit
+ * refuses the invocation.
+ */
 export function replyToWaitingSends(turn: Turn, { id, metadata }: Claimant): void {
   const { senders } = claimsOf(turn.state, id);
   if (senders === undefined) return;

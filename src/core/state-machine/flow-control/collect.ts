@@ -107,8 +107,9 @@ function requestFirst(
 }
 
 /**
- * Requests tickets, and returns the number of the first. It stops before a later ticket that would
- * be forced through, since that must wait until the earlier ones are granted.
+ * Requests tickets from their limits, and returns the number of the first. It stops before any
+ * later ticket that would bypass the queue, since that ticket must wait until the earlier ones are
+ * granted.
  */
 function requestAll(
   turn: Turn,
@@ -128,8 +129,8 @@ function requestAll(
 }
 
 /**
- * Returns whether a ticket must be granted without queueing. An attempt must not wait for capacity
- * that it has just taken itself, and keeps until it runs.
+ * Returns whether a ticket must bypass the limit's queue. Otherwise the invocation could wait for
+ * capacity that it has just taken itself, and does not free until it runs.
  */
 export function needsForcedGrant(
   state: PartitionState,
@@ -137,8 +138,8 @@ export function needsForcedGrant(
   next: WantedTicket,
 ): boolean {
   const { path, charge, isYielded } = next.ticket;
-  // After a lost lease, a permit's charge may be granted first. That does not entitle the call to a
-  // slot.
+  // After the call's lease has expired, the units for a permit may be granted again before the
+  // call's own slot. The call must still queue for that slot.
   if (isYielded === true && next.purpose === "run") return false;
   if (next.purpose === "permit" && hasWaitRule(state)) return fillsLevel(state, claims, next);
   const taken = claims.tickets.filter(
@@ -150,8 +151,8 @@ export function needsForcedGrant(
 }
 
 /**
- * Returns whether the invocation's own permits already fill a level. That happens if the limit was
- * lowered below the number of permits in its journal.
+ * Returns whether the invocation's own permits already take all slots of a limit path. That happens
+ * if the concurrency was lowered below the number of permits in its journal.
  */
 function fillsLevel(state: PartitionState, claims: Claims, next: WantedTicket): boolean {
   const others = claims.tickets.filter(
@@ -176,7 +177,8 @@ export function requestPermit(
 ): void {
   const { state } = turn;
   const slotLevels = levelsOfPermit(path, claimsOf(state, invocationId));
-  // A handler may ignore its cancellation, so new permits never take it beyond a budget.
+  // A cancelled handler may ignore the cancellation, so refuse its new permits when the budget is
+  // spent instead of letting them overspend.
   const refusesWhenSpent = (hasWaitRule(state) && isCancelled(state, invocationId)) || undefined;
   const needs = { path, slotLevels, charge: chargeOf(cost), isYielded, refusesWhenSpent };
   const ticket = { invocationId, number: 0, priority, kind: "new", ...needs } as const;
@@ -212,7 +214,8 @@ export function allowAttempt(turn: Turn, claimant: Claimant): LimitGrant {
     owesStart: false,
     goIndex: turn.logIndex,
     leaseUntilMs: undefined,
-    // The lease of a permit keeps doubling until the handler has received the permit.
+    // While a permit is still outstanding, keep the count of expired leases, so that the next lease
+    // is twice as long.
     lostLeases: asksAgain ? lostLeases : undefined,
     isInterrupted: undefined,
   });

@@ -24,9 +24,9 @@ const DEFERRED_LEASE_MS_MAX = 600_000;
 const STEP_MS = 50;
 
 /**
- * Returns the tickets that a waiting call holds only as a lease. A call that has run keeps its
- * slots under `hold until-end`. It also keeps the permits in its journal, unless its retry waits
- * for a rate or budget.
+ * Returns the granted tickets that a waiting call must give back when its lease expires. A call
+ * that has run keeps its slots under the rule `hold until-end`. It also keeps the permits in its
+ * journal, unless its retry waits for a rate or budget.
  */
 export function leasedTickets(
   rules: readonly PartitionRule[],
@@ -47,8 +47,8 @@ export function leasedTickets(
 }
 
 /**
- * Returns whether a waiting call needs a lease and has none. A ticket on levels without a rule
- * blocks no other call, so it needs none.
+ * Returns whether a waiting call holds tickets that need a time limit (a lease), and has none yet.
+ * A ticket whose path has no rule blocks no other call, so it needs no lease.
  */
 export function lacksLease(rules: readonly PartitionRule[], claims: Claims, isFirst: boolean) {
   if (claims.awaited === undefined || claims.leaseUntilMs !== undefined) return false;
@@ -77,11 +77,11 @@ function jitterOf(id: InvocationId): number {
 }
 
 /**
- * Returns the leased tickets of a call. The ticket that the call waits for keeps its queue
- * position.
+ * Gives back the tickets that a waiting call holds under its lease. The ticket that the call waits
+ * for keeps its queue position.
  *
- * @param why `yielded` if the call does not expect a grant soon, or else `expired`, or the cost
- *   that a budget has deferred
+ * @param why `yielded` if the call does not expect a grant soon, `expired` if the lease ran out, or
+ *   the cost that a budget could not cover
  */
 export function endLease(
   turn: Turn,
@@ -96,7 +96,8 @@ export function endLease(
   const awaited = awaitedTicket(claims);
   const given = [...leased, ...placeholdersOf(claims)];
   const ofScope = given.filter((held) => held.ticket.path === scoped && !held.permit);
-  // Send the placeholder before returning the slot, or the next call of the backlog would take it.
+  // Leave a placeholder in the scope before giving its slot back, or the next call of the backlog
+  // would take the slot.
   if (limit !== undefined && awaited?.ticket.path === limit && awaited.permit === undefined) {
     leavePlaceholder(turn, ofScope, limit, typeof why === "string" ? undefined : why);
   }
@@ -106,13 +107,13 @@ export function endLease(
 }
 
 /**
- * Lengthens the lease of a deferred call, which would wait for another budget period if it lost its
- * grant. The next lease lasts about as long as the call has waited, up to ten minutes. Does nothing
- * if the grant includes slots or rates, which other calls need.
+ * Lengthens the lease of a call that has waited for a budget, since losing its grant would cost it
+ * another budget period. The next lease lasts about as long as the call has waited, up to ten
+ * minutes. Does nothing if the grant includes slots or rates, which other calls need.
  */
 export function lengthenLease(turn: Turn, id: InvocationId, held: HeldTicket): void {
   const { askedMs, ticket } = held;
-  // A ticket from format 5 has no request time.
+  // A ticket stored in data format 5 has no request time.
   if (askedMs === undefined) return;
   const levels = ruledLevels(turn.state.rules(), ticket.path);
   if (levels.some((level) => hasSlots(level) || level.limits.rates.length > 0)) return;

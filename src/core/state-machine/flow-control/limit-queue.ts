@@ -15,7 +15,10 @@ interface Level {
   readonly open: IndexedHeap<Level>;
   /** The first eligible waiter at or below this level. */
   first: LimitWaiter | undefined;
-  /** The level was found full, and neither its slots nor the rules have changed since. */
+  /**
+   * True if searches skip this limit path: it was found full, and neither its slots nor the rules
+   * have changed since.
+   */
   isParked: boolean;
 }
 
@@ -58,20 +61,20 @@ export class LimitQueue {
   }
 
   /**
-   * Returns true if an invocation waits under a path. Changes of its slots then need a call of
-   * `reopen`.
+   * Returns true if an invocation waits under a path. If so, the caller must call `reopen` whenever
+   * the path's slots change.
    */
   hasLevel(path: string): boolean {
     return this.#levels.has(path);
   }
 
-  /** Unparks a level after its slots in use have changed. */
+  /** Includes a full limit path in searches again, after its slots in use have changed. */
   reopen(path: string): void {
     const level = this.#levels.get(path);
     if (level !== undefined) this.#unpark(level);
   }
 
-  /** Unparks all levels after the rules have changed. */
+  /** Includes all full limit paths in searches again, after the rules have changed. */
   reopenAll(): void {
     for (const level of this.#parked) this.#unpark(level);
   }
@@ -98,7 +101,7 @@ export class LimitQueue {
   #settle(level: Level, hasCapacity: (path: string) => boolean): LimitWaiter | undefined {
     for (;;) {
       const open = level.open.first;
-      // No lower level offers this waiter, so it waits at this level.
+      // The first waiter is not from a child path, so it waits at this path itself.
       if (open === undefined || open.first !== level.first) return level.first;
       if (!hasCapacity(open.path)) {
         this.#park(open);
@@ -173,8 +176,8 @@ function pathsBelow(scope: string, limitKey: string | undefined): readonly strin
 }
 
 /**
- * Orders waiters. Holders of a key go first. The rest follow in the order in which they could first
- * have started, even if they have suspended and queued again since.
+ * Orders waiters. Those that hold the lock of an object key go first. The rest follow in the order
+ * in which they could first have started, even if they have suspended and queued again since.
  */
 function isBefore(left: LimitWaiter, right: LimitWaiter): boolean {
   if (left.holdsLock !== right.holdsLock) return left.holdsLock;

@@ -12,11 +12,14 @@ export interface CoordinatorTicket {
   readonly place: QueuePosition | undefined;
   /** The time of the ticket's arrival, or of its grant once it has one. */
   readonly sinceMs: number;
-  /** Bit set of the levels whose meters count the ticket's charge as granted but not started. */
+  /**
+   * Bit set of the limit path's prefixes whose rates and budgets count the ticket's units as
+   * granted but not started.
+   */
   readonly pendingLevels: number;
   /**
-   * Bit set of the levels that granted the ticket as a probe while backing off, and await its
-   * outcome.
+   * Bit set of the limit path's prefixes that granted the ticket as a probe during a back-off, and
+   * await its outcome.
    */
   readonly probeLevels: number;
 }
@@ -27,8 +30,8 @@ export interface QueuePosition {
 }
 
 /**
- * A ticket in its queue, a linked list. `before` and `after` are the adjacent numbers, unless
- * tickets in between have left.
+ * A ticket in its queue, which is a doubly linked list. `before` and `after` are the queue numbers
+ * of its neighbours, and are consecutive unless tickets have left.
  */
 export interface QueuedTicket {
   readonly ticket: Ticket;
@@ -64,42 +67,54 @@ export interface TicketQueue {
 }
 
 /**
- * Marks a level that lacks slots or units. Tickets that need them are skipped until the block ends.
+ * Marks a limit path that has run out of concurrency slots, rate or budget. Fair queueing skips the
+ * tickets that need that capacity until the block is removed.
  */
 export interface LevelBlock {
   readonly path: string;
   /**
-   * A `work` block skips no tickets: it means that one record could not grant all eligible tickets.
+   * The reason for the block. `work` is special and stops no tickets: it means that one log record
+   * could not grant all eligible tickets, so a later one must continue.
    */
   readonly cause: "concurrency" | "rate" | "budget" | "back-off" | "work";
   /** The unit that the rate or budget lacks. */
   readonly unit: string | undefined;
-  /** The time at which the block ends. Undefined if only a ticket's report can end it. */
+  /**
+   * The time at which the block ends. Undefined if it ends only when an invocation reports on its
+   * ticket, for example to free a slot.
+   */
   readonly untilMs: number | undefined;
   /**
-   * The tag `budget` skips the classes of tickets that may not overspend. Any other tag skips only
-   * the queues with that tag; see `coordinator/obstacles.ts`.
+   * Restricts which tickets the block stops. `budget` stops those that may not overspend. Any other
+   * value stops only the side queues with that tag; see `coordinator/obstacles.ts`.
    */
   readonly tag?: string | undefined;
-  /** The cost of the deferred ticket that did not fit. */
+  /** The cost of the ticket that the budget could not cover. */
   readonly needs?: number | undefined;
 }
 
 /** Queries on the fair queueing nodes and the blocks. The results depend only on their rows. */
 export interface FairQueueOrder {
-  /** Returns the queue of a limit to serve next, among those that no block skips. */
+  /** Returns the queue of a limit to serve next, among those that are not blocked. */
   nextQueue(root: string): string | undefined;
   /**
-   * Returns the next queues of each class, for prefetching, even while the first level is blocked.
+   * Returns the queues of each ticket class that will be served next, for prefetching. Works even
+   * while the limit as a whole is blocked.
    */
   upcomingQueues(root: string, countMax: number): readonly string[];
-  /** Returns the number of tickets that wait at or below a level. */
+  /** Returns the number of tickets that wait at or below a limit path. */
   waitingAt(path: string): number;
-  /** Returns the queue with the oldest ticket that may be refused, at or below a level. */
+  /** Returns the queue with the oldest ticket that may be refused, at or below a limit path. */
   oldestQueue(path: string): string | undefined;
-  /** Returns the queue with the oldest ticket that the budget of a level has deferred. */
+  /**
+   * Returns the queue with the oldest ticket that waits because the budget of this limit path
+   * cannot cover its cost.
+   */
   oldestDeferred(path: string): string | undefined;
-  /** Returns the names of a level's blocks that skip tagged queues, in no particular order. */
+  /**
+   * Returns the names of the blocks on a limit path that stop only side queues (tagged queues), in
+   * no particular order.
+   */
   tagBlocksAt(path: string): readonly string[];
   /** Returns whether any queue has the tag of this block. */
   hasTaggedQueue(blockName: string): boolean;
@@ -151,8 +166,8 @@ export function queuedTicketName(queue: string, number: number): string {
 }
 
 /**
- * Returns what a block's level is short of. A level has a separate block for each shortage, since a
- * ticket may be affected by only one.
+ * Returns what a blocked limit path lacks: `slots`, `units`, `work`, or the block's tag. A path has
+ * a separate block for each, since a ticket may be affected by only one.
  */
 export function shortageOf({ cause, tag }: LevelBlock): string {
   if (tag !== undefined) return tag;
@@ -160,14 +175,16 @@ export function shortageOf({ cause, tag }: LevelBlock): string {
   return cause === "work" ? "work" : "units";
 }
 
-/** Returns whether a block skips only the queues with its tag, instead of a whole level. */
+/**
+ * Returns whether a block stops only the side queues with its tag, instead of a whole limit path.
+ */
 export function isTagBlock({ tag }: LevelBlock): boolean {
   return tag !== undefined && tag !== "budget";
 }
 
 /**
- * Returns the row name of a block. `lack` is `slots`, `units`, `budget`, `work` or a tag. The
- * counter of placeholders uses the same name.
+ * Returns the row name of a block on a limit path. `lack` is `slots`, `units`, `budget`, `work` or
+ * a side queue's tag. The counter of the placeholders with that tag has the same name.
  */
 export function blockName(path: string, lack: string): string {
   return `${path}/:${lack}`;

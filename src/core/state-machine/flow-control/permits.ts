@@ -97,9 +97,10 @@ export function applyPermit(
 }
 
 /**
- * Returns a permit that a cancelled handler requested too late. A handler may request a permit just
- * before it sees its cancellation, and never read the response. Its SDK then cancels that call. The
- * SDK cancels all earlier calls too, but their permits stay, since the handler may be using them.
+ * Gives back a permit that a handler requested after its invocation was cancelled. The handler may
+ * send such a request before it sees the cancellation, and never read the response. Its SDK then
+ * cancels that call. The SDK cancels all earlier calls too, but their permits stay, since the
+ * handler may be using them.
  */
 export function cancelLateRequest(turn: Turn, issuer: CommandIssuer, calleeId: InvocationId): void {
   const { id, status, draft } = issuer;
@@ -116,9 +117,9 @@ export function cancelLateRequest(turn: Turn, issuer: CommandIssuer, calleeId: I
 }
 
 /**
- * Handles a permit that its limit has just granted. If the handler needs slots before it can use
- * the permit, it gets the permit only when it starts, since a permit in the journal cannot be taken
- * back. Until then the permit is part of the call's lease.
+ * Handles a permit that its limit has just granted. If the invocation must still wait for
+ * concurrency slots, the permit is delivered only when the attempt starts, since a permit in the
+ * journal cannot be taken back. Until then the call holds the permit under its lease.
  */
 export function takePermit(
   turn: Turn,
@@ -144,8 +145,8 @@ export function takePermit(
     if (wakes || isHeld(state.rules(), metadata.target.service)) resume(turn, id, status);
     else deliverPermit(turn, id, status, permit);
   } else if (status.kind === "invoked" && !owesStart) {
-    // A held call has no attempt. When its service resumes, it takes its permits again, like a
-    // retry.
+    // While a paused cluster holds back the service, the call has no attempt, so give the capacity
+    // back. The call reacquires its permits on resume, like a retry.
     if (isHeld(state.rules(), metadata.target.service)) returnUnused(turn, id, [held]);
     deliverPermit(turn, id, status, permit);
   } else {
@@ -156,7 +157,8 @@ export function takePermit(
 
 function deliverPermit(turn: Turn, id: InvocationId, status: InvocationStatus, permit: Permit) {
   markDelivered(turn, id, [permit]);
-  // Send the grant before the completion, since the invoker holds back a permit that arrives late.
+  // Send the grant to the invoker before the completion, since the invoker needs the grant to hold
+  // back a permit that arrives late.
   if (status.kind === "invoked") {
     const grant = grantOf(turn, id, undefined);
     turn.effects.push({ kind: "limits-granted", invocationId: id, token: status.token, grant });
@@ -164,7 +166,10 @@ function deliverPermit(turn: Turn, id: InvocationId, status: InvocationStatus, p
   answerRequest(turn, id, permit, resultOf(permit));
 }
 
-/** Writes the permits that a call has leased into its journal, just before its attempt begins. */
+/**
+ * Writes the permits that were granted while a call waited into its journal, just before its
+ * attempt begins.
+ */
 export function withLeasedPermits<Started extends StartedFields>(
   turn: Turn,
   id: InvocationId,
@@ -228,7 +233,8 @@ export function withdrawRequests(
 }
 
 /**
- * Applies a request's actual `max_wait`, now that the coordinator has confirmed that it is queued.
+ * Shortens a permit request's deadline to its actual `max_wait`, once the coordinator has confirmed
+ * that the request is queued.
  */
 export function noteQueued(turn: Turn, id: InvocationId, { permit: name }: HeldTicket): void {
   const permits = claimsOf(turn.state, id).permits.map((each) => {

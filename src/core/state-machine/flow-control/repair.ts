@@ -19,8 +19,8 @@ export function applyRepeatTickets(turn: Turn, command: CommandOf<"wake-limits">
   for (const id of claimants) requestAgain(turn, id);
   for (const name of granted) {
     const row = tickets.get(name);
-    // Repeat only grants. If an invocation has lost a waiting ticket, it returns it once it is
-    // granted.
+    // Repeat only granted tickets. If an invocation has lost a ticket that still waits, it gives
+    // the ticket back once it is granted.
     if (row !== undefined && row.place === undefined) sendGrant(turn, row.ticket, row.sinceMs);
   }
 }
@@ -35,7 +35,8 @@ function requestAgain(turn: Turn, id: InvocationId): void {
     send(turn, {
       kind: "ask-ticket",
       targetId: coordinatorOf(ticket.path),
-      // A coordinator that has lost a grant counts its slots again, even beyond the limit.
+      // If the coordinator has lost a granted ticket, it takes the ticket's slots again, even
+      // beyond the limit. The units are not charged again.
       ticket: isPending ? ticket : { ...ticket, charge: [] },
       isForced: !isPending || (isAwaited && needsForcedGrant(turn.state, claims, held)),
       wantsReceipt: isPending && claims.senders !== undefined,

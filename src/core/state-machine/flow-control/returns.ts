@@ -26,7 +26,10 @@ import { hasWaitRule } from "./wait-rule.ts";
 interface Return {
   readonly selects: (held: HeldTicket) => boolean;
   readonly ends: (held: HeldTicket) => boolean;
-  /** Whether granted tickets have started. A ticket with `mayBeUsed` always counts as started. */
+  /**
+   * Whether the work under the granted tickets has started. A ticket with `mayBeUsed` always counts
+   * as started.
+   */
   readonly hasStarted: boolean;
   readonly outcome?: TicketOutcome;
   /** The reservations to close, and the units that they have used. */
@@ -53,7 +56,8 @@ function giveBack(turn: Turn, id: InvocationId, returned: Return): void {
     const hasStarted = returned.hasStarted || held?.mayBeUsed === true;
     const own = closed.filter((each) => each.number === number);
     closed = closed.filter((each) => each.number !== number);
-    // The coordinator itself refunds the charge of a ticket that never started.
+    // Send no correction for a ticket that never started, since the coordinator refunds its units
+    // itself.
     const isReturned = held?.state === "granted" && !hasStarted;
     const settlements = isReturned ? [] : own.flatMap((each) => settlementOf(each, settles?.used));
     if (held === undefined && settlements.length === 0) return;
@@ -74,7 +78,8 @@ function giveBack(turn: Turn, id: InvocationId, returned: Return): void {
     if (!selects(held)) tickets.push(held);
     else if (!ends(held)) tickets.push({ ...held, state: "started" });
   }
-  // Settle the remaining reservations, whose tickets ended earlier with a suspension.
+  // Report the actual usage for the remaining reservations, whose tickets ended earlier when the
+  // invocation suspended.
   for (let [each] = closed; each !== undefined; [each] = closed) report(each);
   changeClaims(turn, id, { tickets, reservations });
 }
@@ -106,10 +111,14 @@ export function reportRejection(
   giveBack(turn, id, { selects, ends: () => false, hasStarted: true, outcome });
 }
 
-/** A suspended invocation gives back its slots. It keeps its permits and its reservations. */
+/**
+ * Gives back the concurrency slots of an invocation that suspends. It keeps its permits and its
+ * reserved units.
+ */
 export function returnOnSuspension(turn: Turn, id: InvocationId): void {
   giveBack(turn, id, { selects: isOfAttempt, ends: all, hasStarted: true, outcome: PASSED });
-  // The handler may not have seen a permit that was granted during the attempt.
+  // Report starts only for grants from before the attempt. The handler may not have seen a permit
+  // that was granted later.
   reportStarts(turn, id, claimsOf(turn.state, id).goIndex);
   const { tickets } = claimsOf(turn.state, id);
   const isLate = ({ state, ticket }: HeldTicket) => state === "granted" && ticket.charge.length > 0;
@@ -161,14 +170,17 @@ export function returnUnused(turn: Turn, id: InvocationId, unused: readonly Held
   });
 }
 
-/** A paused invocation gives back all but the slots that it keeps until its end. */
+/**
+ * Gives back the tickets of an invocation that pauses, except for slots under the rule `hold
+ * until-end`.
+ */
 export function returnOnPause(turn: Turn, id: InvocationId): void {
   halt(turn, id, (held) => held.purpose !== "kept" || !isGranted(held));
 }
 
 /**
- * Returns the tickets of an invocation whose service a paused cluster holds back, as for a pause.
- * Its requests for permits stay, since a suspended handler would never repeat them.
+ * Gives back the tickets of an invocation whose service is held back by a paused cluster, as for a
+ * pause. Its pending permit requests stay, since a suspended handler would never repeat them.
  */
 export function returnOnHold(turn: Turn, id: InvocationId, neverStarted: boolean): void {
   const { tickets, awaited, owesStart, isInterrupted } = claimsOf(turn.state, id);
@@ -185,19 +197,22 @@ export function returnOnHold(turn: Turn, id: InvocationId, neverStarted: boolean
 function halt(turn: Turn, id: InvocationId, selects: Return["selects"]): void {
   const { owesStart, awaited, used, reservations } = claimsOf(turn.state, id);
   const hasStarted = !owesStart && awaited === undefined;
-  // If a new leader has counted the attempt as lost, keep the usage from its output to settle the
-  // next attempt.
+  // If a new leader has already counted the attempt as lost, no reservation is left to correct.
+  // Keep the usage that the output reported, and apply it to the next attempt.
   const isSettled = hasStarted && reservations.some(({ permit }) => permit === undefined);
   const unsettled = isSettled || !hasWaitRule(turn.state) ? [] : used;
-  // Settle now: the handler may have finished, and the invocation then ends without another
-  // attempt.
+  // Report the actual usage now: the handler may have finished, and the invocation then ends
+  // without another attempt.
   const settles = { selects: ({ permit }: Reservation) => permit === undefined, used };
   giveBack(turn, id, { selects, ends: all, hasStarted, outcome: FAILED, settles });
   const cleared = { wanted: [], reservations: [], awaited: undefined, used: unsettled };
   changeClaims(turn, id, { ...cleared, leaseUntilMs: undefined, owesStart: true });
 }
 
-/** Returns all tickets of an invocation that has ended, and removes its claims. */
+/**
+ * Gives back all tickets of an invocation that has ended, and deletes its flow-control state
+ * (`Claims`).
+ */
 export function returnOnEnd(turn: Turn, claimant: Claimant, isSuccess: boolean): void {
   const { id } = claimant;
   replyToWaitingSends(turn, claimant);

@@ -35,15 +35,15 @@ function hasFreeSlot(turn: Turn, path: string): boolean {
   const rules = turn.state.rules();
   if (pausedPaths(rules).has(path) || isHeldPath(rules, path)) return false;
   const rule = matchingRule(rules, path);
-  // Once the rule has fair queueing, let earlier waiters leave this queue, to request a ticket
-  // instead.
+  // If the rule uses fair queueing, report a free slot. Calls that were queued before then leave
+  // the first-come queue, and request a ticket instead.
   if (rule?.flow !== undefined) return true;
   return rule === undefined || turn.state.flow.slotsInUse(path) < rule.concurrency;
 }
 
 /**
- * Takes one slot on every level. Slots are counted even without rules, so that a later rule is
- * exact.
+ * Takes one concurrency slot on every prefix of the invocation's limit path. Slots are counted even
+ * without rules, so that a rule added later starts with an exact count.
  */
 export function acquireSlots(turn: Turn, limited: SlotHolder): void {
   for (const path of limitPaths(limited)) {
@@ -70,7 +70,10 @@ export function hasFairQueueing(rules: readonly PartitionRule[]): boolean {
   return rules.length > 0 && indexOf(rules).takesTurns;
 }
 
-/** Whether a rule may apply to the calls of a target that were accepted without a limit. */
+/**
+ * Returns whether a flow-control rule may apply to a target's calls even if they were accepted
+ * without a limit, through the handler's current limit or through their scope.
+ */
 export function isTargetLimited(rules: readonly PartitionRule[], target: InvocationTarget) {
   const { scope } = target;
   if (handlerLimitOf(rules, target) !== undefined) return true;

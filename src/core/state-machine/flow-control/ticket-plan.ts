@@ -49,8 +49,8 @@ export function chargeOf(cost: Units): Units {
 }
 
 /**
- * Returns the paths of a call's scope and limit, in that order. If the limit's first component is
- * the scope, the limit replaces the scope's path with its limit key.
+ * Returns the limit paths that a call needs capacity from: that of its scope, then that of its
+ * limit. If the limit's first component is the scope, only the limit's path is returned.
  */
 export function ownPaths(
   rules: readonly PartitionRule[],
@@ -65,12 +65,12 @@ export function ownPaths(
 }
 
 /**
- * Returns the tickets to request next. A call requests its scope, then its limit, and then the
- * limits of its permits.
+ * Returns the tickets to request next. A call requests capacity from its scope, then from its
+ * limit, and then from the limits of its permits.
  *
- * In format 5, this returns the whole list. With leases, the call plans again after each ticket.
- * Only the permits of one limit are requested together, since two calls that alternated could each
- * end up holding half of its slots.
+ * In data format 5, this returns the whole list. In later formats, the call plans again after each
+ * ticket. Only the permits of one limit are requested together, since two calls that alternated
+ * could each end up holding half of its slots.
  */
 export function planTickets(
   state: PartitionState,
@@ -121,8 +121,8 @@ export function isCancelled(state: PartitionState, id: InvocationId): boolean {
 }
 
 /**
- * Sorts tickets by the names of their limits. Format 5 has no leases, and avoids deadlocks by this
- * order.
+ * Sorts tickets by the names of their limits. Data format 5 has no leases, so it avoids deadlocks
+ * by always acquiring limits in this order.
  */
 function byRoot(
   wanted: readonly WantedTicket[],
@@ -145,15 +145,18 @@ function ticketOf(
 }
 
 /**
- * Returns the kind of a ticket. Records of sources and outgoing events are `patient`, since they
- * have no caller that could retry.
+ * Returns the kind of a ticket. Ingested records and outgoing events are `patient`: once queued
+ * they are never refused, since they have no caller that could retry.
  */
 function kindOf({ isFirst, metadata }: Plan): Ticket["kind"] {
   if (!isFirst) return "again";
   return isSourceRecord(metadata) || isEventService(metadata.target.service) ? "patient" : "new";
 }
 
-/** Returns the bit set of the levels whose rules hold a slot until the invocation ends. */
+/**
+ * Returns the bit set of a limit path's prefixes whose rules make an invocation keep its slot until
+ * it ends.
+ */
 export function keptLevels(rules: readonly PartitionRule[], path: string): number {
   let slotLevels = 0;
   for (const { limits, depth } of ruledLevels(rules, path)) {
@@ -206,8 +209,8 @@ function freeLevels(
 }
 
 /**
- * Returns the levels on which a permit takes a slot: all except those where the invocation keeps a
- * slot until its end.
+ * Returns the bit set of a limit path's prefixes on which a permit takes a slot: all except those
+ * where the invocation already keeps a slot until it ends.
  */
 export function levelsOfPermit(path: string, { tickets }: Claims): number {
   return freeLevels(

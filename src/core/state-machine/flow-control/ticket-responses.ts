@@ -43,7 +43,10 @@ interface Found {
   readonly held: HeldTicket;
 }
 
-/** The most sends of one invocation that can wait for a decision. One request has few repeats. */
+/**
+ * The most client requests that can wait for a limit to accept or refuse the same one-way call.
+ * They are retries of one request, so there are few.
+ */
 const SENDERS_MAX = 64;
 
 export function applyTicketMessage(turn: Turn, message: TicketMessage): void {
@@ -78,16 +81,17 @@ export function collectorOf(id: InvocationId, status: InvocationStatus): TicketC
 }
 
 /**
- * Handles the receipt for a ticket that the coordinator has queued. The call ends its lease if a
- * budget defers it, or if it queues behind another call at its scope: of the calls that return to a
- * full scope, only the first keeps its slot of the shared limit.
+ * Handles the coordinator's confirmation that a ticket is queued. The call gives back its leased
+ * tickets if a budget cannot cover it yet, or if it queues behind another call that is returning to
+ * the same full scope. Only the first such call keeps its slot of the shared limit.
  */
 function takeReceipt(turn: Turn, found: Found, receipt: TicketMessageOf<"queue-ticket">): void {
   const { id, status, claims, held } = found;
   const collector = collectorOf(id, status);
   replyToWaitingSends(turn, collector);
   if (held.permit !== undefined) noteQueued(turn, id, held);
-  // The coordinator may get the rule `waits` before this partition does.
+  // Check for the `waits` rule here too, since the coordinator's partition may get that rule before
+  // this partition does.
   if (held.ticket.number !== claims.awaited || !hasWaitRule(turn.state)) return;
   if (receipt.lacks !== undefined) {
     const tickets = claims.tickets.map((each) =>
@@ -101,7 +105,7 @@ function takeReceipt(turn: Turn, found: Found, receipt: TicketMessageOf<"queue-t
 }
 
 /**
- * Responds to a repeated grant by reporting the ticket's start or end again. Usually the
+ * Responds to a duplicate grant by reporting the ticket's start or end again. Usually the
  * coordinator has that report already, but after a restore from snapshots it may not.
  */
 function answerRepeat(
@@ -173,15 +177,16 @@ function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
     reply(turn, sender, { kind: "result", ...answered, expiresAtMs: undefined });
   }
   changeClaims(turn, id, { tickets, senders: undefined });
-  // An accepted send must not vanish, so keep a refusal that no caller receives. Format 5 does not
-  // do that for workflows.
+  // An accepted one-way call must not vanish, so store the refusal as its result if no caller is
+  // waiting. Data format 5 does not do that for workflows.
   const isHeard = status.sinks.length + (claims.senders?.length ?? 0) > 0;
   const isKept = !isHeard && (hasWaitRule(turn.state) || !isWorkflowRun(target));
   if (isKept || keepsEveryResult(turn, status.metadata)) {
     completeRefused(turn, id, status, result);
     return;
   }
-  // Do not remember the request, so that its repeat counts as a new try.
+  // Forget the client request's identity, so that a retry is treated as a new request instead of
+  // getting this refusal.
   const metadata = { ...status.metadata, submission: undefined };
   completeUnstarted(turn, id, { ...status, metadata }, result, true);
 }

@@ -22,46 +22,57 @@ export interface Ticket {
   readonly path: string;
   readonly priority: number;
   /**
-   * Bit set of the levels on which the ticket takes a slot: bit 0 for the first component, and so
-   * on.
+   * Bit set of the limit path's prefixes on which the ticket takes a concurrency slot: bit 0 for
+   * the first component, and so on.
    */
   readonly slotLevels: number;
   /**
-   * The units reserved from rates and budgets, including calls. Empty if the ticket is not for a
-   * start.
+   * The units to reserve from rates and budgets, including the unit `calls`. Empty if the ticket
+   * only needs slots, as when an invocation resumes.
    */
   readonly charge: Units;
   /**
-   * A `new` ticket can be refused until it is granted. A `patient` ticket can be refused only on
-   * arrival, and only if its sender waits for a receipt. `again` is for an invocation that has run
-   * before.
+   * Determines when the limit may refuse the ticket.
+   * - `new`: until it is granted.
+   * - `patient`: only on arrival, and only if its sender waits for that decision.
+   * - `again`: never, since the invocation has run before.
    */
   readonly kind: "new" | "patient" | "again";
-  /** In a scope's ticket, the limit that the call requests next. See `leases.ts`. */
+  /**
+   * If this ticket is for a scope: the limit that the call will request capacity from next. See
+   * `leases.ts`.
+   */
   readonly nextLimit?: string | undefined;
-  /** The charge that the call will request from `nextLimit`, if this ticket's `charge` is empty. */
+  /**
+   * The units that the call will request from `nextLimit`. Set only if this ticket's `charge` is
+   * empty.
+   */
   readonly nextCost?: Units | undefined;
-  /** The ticket's slots count only against new tickets with the same `nextLimit` and priority. */
+  /**
+   * True if the ticket only marks a scope's slot that a waiting call gave back. The slot then
+   * counts as taken only for new tickets with the same `nextLimit` and priority.
+   */
   readonly isPlaceholder?: boolean | undefined;
   /**
-   * Set if the placeholder's call is deferred. It then counts only against tickets that cost at
-   * least this.
+   * Set on a placeholder ticket whose call waits for a budget. The placeholder then counts only
+   * against tickets that cost at least this much.
    */
   readonly minCost?: Units[number] | undefined;
   /**
-   * The call has been granted here before and has returned the grant, so it goes before new calls.
+   * True if this limit has granted the call before and the call gave the grant back. The ticket
+   * then goes ahead of new calls.
    */
   readonly isYielded?: boolean | undefined;
   /** The call was cancelled or interrupted, so budgets charge it without blocking it. */
   readonly mayOverspend?: boolean | undefined;
   /**
-   * The ticket is for a new permit of a cancelled call, so a spent budget refuses it under any
-   * rule.
+   * True for a new permit of a cancelled call. A spent budget then refuses the ticket, even if its
+   * rule lets calls wait.
    */
   readonly refusesWhenSpent?: boolean | undefined;
 }
 
-/** All three levels of a path. */
+/** The bit set that contains all three prefixes of a limit path. */
 export const ALL_LEVELS = 0b111;
 
 /** The outcome of the work under a ticket, which determines whether the limit backs off. */
@@ -70,7 +81,10 @@ export type TicketOutcome =
   | { readonly kind: "failed" }
   | { readonly kind: "rejected"; readonly word: string; readonly delayMs: number | undefined };
 
-/** Corrects a reservation. A unit that `used` does not name stays as it was reserved. */
+/**
+ * Corrects the units that a grant reserved to those actually used. A unit that `used` does not list
+ * stays as reserved.
+ */
 export interface Settlement {
   readonly grantedMs: number;
   readonly reserved: Units;
@@ -91,8 +105,8 @@ export type TicketMessage =
       readonly targetId: InvocationId;
       readonly ticket: Ticket;
       /**
-       * Grant the ticket immediately, even beyond the limit, as when it goes with an earlier ticket
-       * of its invocation.
+       * Grant the ticket immediately, even beyond the limit. Used, for example, when it would wait
+       * for capacity that its own invocation holds.
        */
       readonly isForced: boolean;
       /** Confirm if the ticket is queued, since a caller waits to learn whether it is refused. */
@@ -107,7 +121,10 @@ export type TicketMessage =
       readonly invocationId: InvocationId;
       readonly number: number;
       readonly path: string;
-      /** Counts only in the first report of a granted ticket. */
+      /**
+       * Whether the granted work has started. The coordinator reads this only from the first report
+       * after the grant.
+       */
       readonly hasStarted: boolean;
       readonly ends: boolean;
       readonly outcome: TicketOutcome | undefined;
@@ -125,10 +142,13 @@ export type TicketMessage =
       readonly kind: "queue-ticket";
       readonly targetId: InvocationId;
       readonly number: number;
-      /** The ticket is yielded, and another yielded ticket is ahead of it. */
+      /**
+       * True if the ticket's call gave back an earlier grant, and another such ticket is queued
+       * ahead of it.
+       */
       readonly isBehind?: boolean | undefined;
       /**
-       * Set if the ticket is deferred: the cost that a budget cannot cover, accurate to 1 % of the
+       * Set if the ticket waits because a budget cannot cover it: that cost, accurate to 1 % of the
        * budget.
        */
       readonly lacks?: Units[number] | undefined;
@@ -173,13 +193,13 @@ export interface HeldTicket extends WantedTicket {
   /** A budget has deferred the ticket, and lets smaller tickets overtake it. */
   readonly isDeferred?: boolean | undefined;
   /**
-   * An attempt may have used the ticket's permit before it suspended, so its charge is not
-   * refunded.
+   * True if the ticket is for a permit that an attempt may have used before it suspended. The
+   * ticket's units are then not refunded.
    */
   readonly mayBeUsed?: boolean | undefined;
   /**
-   * The ticket needs no units, but shares a queue with starts, since no level was metered when it
-   * was sent.
+   * True if the ticket needs only slots but shares a queue with new calls, because its limit had no
+   * rate, budget or back-off when the ticket was sent.
    */
   readonly queuesWithStarts?: boolean | undefined;
 }
@@ -240,17 +260,23 @@ export interface Claims {
   readonly permits: readonly Permit[];
   /** The number of the ticket that the next attempt waits for, if any. */
   readonly awaited: number | undefined;
-  /** The next attempt is the first or a retry, and so counts as a start. */
+  /**
+   * True if the next attempt is the first or a retry, and so is charged to rates and budgets.
+   * Resuming after a suspension is free.
+   */
   readonly owesStart: boolean;
-  /** The invocation began without a ticket, and holds the slots of its scope directly. */
+  /**
+   * True if the invocation began without a ticket, and holds its scope's concurrency slots
+   * directly.
+   */
   readonly holdsSlots: boolean;
   /** Log index of the record that last allowed the invocation to run. */
   readonly goIndex: number;
-  /** The number of the invoker's last request for a retry. */
+  /** The sequence number of the invoker's last request for permission to retry. */
   readonly askNumber: number | undefined;
   /**
-   * Sends that wait until a limit has accepted or refused the invocation. Undefined once that is
-   * decided.
+   * Clients whose one-way calls wait until a limit has accepted or refused the invocation.
+   * Undefined once that is decided.
    */
   readonly senders: readonly WaitingSend[] | undefined;
   /** The units that the invocation's output reports as used. */
@@ -261,12 +287,13 @@ export interface Claims {
    */
   readonly leaseUntilMs?: number | undefined;
   /**
-   * The number of leases that have expired in this wait. Undefined until a leased ticket was
-   * returned.
+   * The number of leases that have expired during this wait; each doubles the next lease. Undefined
+   * until the call has given back a leased ticket.
    */
   readonly lostLeases?: number | undefined;
   /**
-   * A change of leader or a restore has interrupted the attempt, so the next attempt may overspend.
+   * True if a change of leader or a restore has interrupted the attempt. The next attempt may then
+   * exceed a budget.
    */
   readonly isInterrupted?: boolean | undefined;
 }
@@ -283,8 +310,8 @@ export function isRetaken({ state, purpose, ticket }: HeldTicket): boolean {
 }
 
 /**
- * The queue sequence number of an invocation that waits with tickets. Real sequence numbers begin
- * at 1.
+ * A special queue sequence number that marks an invocation as waiting for its tickets, instead of
+ * in a first-come queue. Real sequence numbers begin at 1.
  */
 export const WITH_TICKETS = 0;
 

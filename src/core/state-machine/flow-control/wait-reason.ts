@@ -73,9 +73,9 @@ export interface InvocationWait {
 }
 
 /**
- * Returns the kind of queue in which a call waits, from its status alone. `arrival` is the queue in
- * order of arrival, used for paused queues, held services, and scopes whose rules have no fair
- * queueing.
+ * Returns the kind of queue in which a call waits, from its status alone. `arrival` is the
+ * first-come, first-served queue, used for paused queues, paused services, and scopes whose rules
+ * have no fair queueing.
  */
 export function queueKindOf(status: InvocationStatus) {
   if (status.kind !== "inboxed") return undefined;

@@ -5,12 +5,16 @@ import type { PartitionRule } from "../command.ts";
 import type { PartitionState } from "../partition-state.ts";
 
 /**
- * Turns on the feature `waits`. Without this rule, records behave as in format 5, so that old logs
- * give the same rows.
+ * A partition rule that turns on the format feature `waits`, which includes time-limited leases on
+ * slots. Without this rule, log records are applied as in data format 5, so that replaying an old
+ * log gives the same rows.
  */
 export interface WaitRule {
   readonly kind: "waits";
-  /** The limits whose path uses no value of the call. They also apply to calls accepted earlier. */
+  /**
+   * The limits of handlers whose limit path is constant, that is, uses no value of the call. They
+   * also apply to calls that were accepted earlier.
+   */
   readonly handlerLimits: readonly HandlerLimit[];
   /** The services that run while a paused cluster holds back the others. Empty at other times. */
   readonly released: readonly string[];

@@ -76,7 +76,7 @@ export function splitBatchToFit(
   return batches;
 }
 
-/** Starts a new invocation for a batch. All waiting calls become its followers. */
+/** Starts one new invocation for a batch. All waiting calls then wait for its result. */
 export function runBatch(
   turn: Turn,
   id: InvocationId,
@@ -97,13 +97,13 @@ export function runBatch(
   const payload = isEncrypted ? packParts(ENCRYPTED_KINDS.joined, lists) : joinLists(lists);
   const group = { ...NO_GROUP_OPTIONS, id, mode: "batch", items: undefined, parts } as const;
   const first = calls[0] as InvocationRequest;
-  // A limit must not refuse a batch that contains a source record.
+  // A limit must not refuse a batch that contains an ingested record, such as a Kafka record.
   const { invokedBy, flow: own } = waiting.find(({ isRecord }) => isRecord)?.call ?? first;
   const flow = { ...flowOfAll(flows), group, refusable: own?.refusable && ("never" as const) };
   const request = { ...first, id, payload, flow, invokedBy };
   turn.state.invocations.markFresh(id);
-  // A batch of one key queues for the key immediately, so that no later call in this log record
-  // overtakes it.
+  // If the batch is for one object key, queue it for that key immediately, so that no later call in
+  // this log record overtakes it.
   if (waiting.some(({ isOfKey }) => isOfKey)) acceptRequest(turn, request, NO_REQUESTER);
   else send(turn, { kind: "invoke", request, sink: undefined });
 }
@@ -124,7 +124,8 @@ function flowOfAll(flows: readonly CallFlow[]): CallFlow {
 
 /** Splits a batch's result into one part for each call. Returns undefined if its shape is wrong. */
 function divide(value: Uint8Array, parts: readonly number[]): readonly Uint8Array[] | undefined {
-  // The leader has already split an encrypted list, and put the whole list before its parts.
+  // An encrypted result cannot be split here, so the leader has already packed it as the whole list
+  // followed by each call's part.
   const values = unpackParts(ENCRYPTED_KINDS.divided, value)?.slice(1) ?? divideList(value, parts);
   return values?.length === parts.length ? values : undefined;
 }

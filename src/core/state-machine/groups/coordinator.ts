@@ -51,14 +51,15 @@ export function leaveGroup(
   }
   const isRefused = result !== undefined && !hasRun && parts.length === 0;
   if (isRefused && followers.some(({ isRecord }) => isRecord)) {
-    // Source records wait for the limit instead of being refused, since no caller would retry them.
+    // A limit has refused the call that ran for the group. Ingested records must not share that
+    // refusal, since no caller would retry them, so they run again.
     const records = followers.filter(({ isRecord }) => isRecord);
     const others = followers.filter(({ isRecord }) => !isRecord);
     shareResult(turn, rowId, { runner, followers: others }, { result, hasRun });
     runNewest(turn, rowId, group, records);
     return;
   }
-  // A refused batch is not retained, so its calls get no run id.
+  // A refused batch invocation is not retained, so its calls do not record its id.
   const run = { runner: hasRun || parts.length === 0 ? runner : undefined, followers };
   if (result?.kind === "success" && parts.length > 0) shareParts(turn, rowId, group, result.value);
   else if (result !== undefined) shareResult(turn, rowId, run, { result, hasRun });

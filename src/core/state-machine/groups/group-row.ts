@@ -22,19 +22,25 @@ export interface GroupMember {
    * The call is a numbered source record, so neither its group nor a limit may refuse it any more.
    */
   readonly isRecord?: boolean | undefined;
-  /** Format 5 stores neither this field nor the following ones. */
+  /**
+   * The call's priority. Data format 5 does not store it, nor `sender`, `isSequel` and `isOfKey`.
+   */
   readonly priority?: number | undefined;
   /** The id of the invocation or subscription that has made the call. Clients have none. */
   readonly sender?: string | undefined;
   /**
-   * The call is a sequel: its own `join` or `refuse` singleton sent it, so it gets a separate run.
+   * True if a running call of the same singleton, in mode `join` or `refuse`, sent this call. It
+   * then gets a separate run instead of being joined or refused.
    */
   readonly isSequel?: boolean | undefined;
   /** All calls of the group have the same object key. */
   readonly isOfKey?: boolean | undefined;
 }
 
-/** A group, or one run of a debounce or batch. The row exists only while it has a call. */
+/**
+ * A call group (debounce, batch or singleton), or one run of a debounce or batch. The row exists
+ * only while it has a call.
+ */
 export interface Group {
   readonly service: string;
   /** The call that has been ordered to run, until its end is reported. */
@@ -47,20 +53,26 @@ export interface Group {
   readonly parts: readonly number[];
   /** The collection window of a debounce or batch that has waiting calls. */
   readonly window?: GroupWindow | undefined;
-  /** For a singleton: the time of the last `run` order to the runner. */
+  /** For a singleton: the time at which the coordinator last told the running call to run. */
   readonly toldAtMs?: number | undefined;
-  /** A newer call has cancelled the runner. */
+  /** True if a newer call of the singleton has cancelled the running call. */
   readonly isReplaced?: boolean | undefined;
   /** The handler of a debounce or batch that has waiting calls. Format 5 does not store it. */
   readonly handler?: string | undefined;
-  /** Set only in the row that orders a group's source records. That row has no calls. */
+  /**
+   * The ordering state of each source of ingested records. Set only in a separate row that holds no
+   * calls.
+   */
   readonly sources?: readonly SourceOrder[] | undefined;
 }
 
 /** The calls of one object that wait in groups. */
 export interface GroupedCalls {
   readonly count: number;
-  /** The groups of this key whose calls may not have queued for the key yet, oldest first. */
+  /**
+   * The call groups of this object key whose calls may not have queued for the key's lock yet,
+   * oldest first.
+   */
   readonly open: readonly OpenGroup[];
 }
 
@@ -96,22 +108,37 @@ export interface GroupJoinRequest {
   readonly member: GroupMember;
   readonly handler?: string | undefined;
   /**
-   * The source record is a duplicate. No call joins, but the message fills its position in the
-   * order.
+   * True if the ingested record is a duplicate. No call joins the group, but the records that
+   * follow it need not wait for it any more.
    */
   readonly isRepeat?: boolean | undefined;
-  /** When the message reached the home, if that holds it back. */
+  /**
+   * The time at which the message reached the group's coordinator. Set only if the coordinator
+   * holds it back for an earlier record.
+   */
   readonly heldAtMs?: number | undefined;
 }
 
-/** The progress of one source's records into a group. See `record-order.ts`. */
+/**
+ * The state with which a call group restores the order of one source's ingested records. See
+ * `record-order.ts`.
+ */
 export interface SourceOrder {
   readonly name: string;
-  /** The start of the newest chain. A sender begins one when it reads its source again. */
+  /**
+   * The start time of the newest chain of linked records. A sender begins a new chain whenever it
+   * starts reading its source again.
+   */
   readonly chainMs: number;
-  /** The record with the highest offset that has joined since that chain began. */
+  /**
+   * The record with the highest offset that has joined the group in the newest chain of linked
+   * records.
+   */
   readonly last: SourceRecordPosition | undefined;
-  /** Since when a record is held, or else when the last one joined. */
+  /**
+   * The time since which a record has been held back, or else the time at which the last record
+   * joined the group.
+   */
   readonly sinceMs: number;
   /** Records that wait for their predecessor, sorted by offset. */
   readonly held: readonly GroupJoinRequest[];
@@ -138,7 +165,10 @@ export type GroupMessage =
       readonly targetId: InvocationId;
       readonly ticket: number;
       readonly homeId: InvocationId;
-      /** `replace` is the `cancel` of format 6, which also ensures that the call ends. */
+      /**
+       * The action for the call. From data format 6 on, a replaced running call gets `replace`
+       * instead of `cancel`, which also ensures that the call ends.
+       */
       readonly order: "run" | "cancel" | "replace";
       /**
        * The priority of the most urgent call that this run serves, if higher than the runner's own.
@@ -148,12 +178,21 @@ export type GroupMessage =
 
 export type GroupOrder = Extract<GroupMessage, { readonly kind: "group-order" }>;
 
-/** A pseudo completion id: the result comes from a run, and is retained as the call's own. */
+/**
+ * A pseudo completion id for a grouped call that gets the result of another call's run. The result
+ * is retained as the call's own.
+ */
 export const SHARED_COMPLETION_ID = 0;
-/** A pseudo completion id: nothing has run, so the idempotency key stays unused. */
+/**
+ * A pseudo completion id for a grouped call that was refused. Nothing has run, so the call's
+ * idempotency key can be used again.
+ */
 export const REFUSED_COMPLETION_ID = 1;
 
-/** Returns a member as a sink, so that members get their results in pages like other callers. */
+/**
+ * Represents a group member as a waiting caller, so that members get their results in pages like
+ * other callers.
+ */
 export function sinkOf(
   { id, ticket }: GroupMember,
   completionId: typeof SHARED_COMPLETION_ID | typeof REFUSED_COMPLETION_ID,

@@ -29,8 +29,8 @@ export function countGroupedCall(turn: Turn, target: InvocationTarget): void {
 }
 
 /**
- * Adds a group that a call has joined to its key's open groups, unless the call has already queued
- * for the key.
+ * Lists a call group in the row of its object key, so that later calls for that key do not overtake
+ * it. Does nothing if no call waits in the group.
  */
 export function listGroup(turn: Turn, target: InvocationTarget, id: InvocationId): void {
   const { objects, groups } = turn.state;
@@ -58,12 +58,13 @@ export function startEarlierCalls(turn: Turn, call: InvocationMetadata): void {
   const { target, flow } = call;
   const open = objects.groupedCalls(instanceOf(target))?.open;
   if (open === undefined) return;
-  // The groups of one handler collect calls concurrently, as the handler's metadata intends.
+  // Skip the groups of the new call's own handler if the call is grouped too: those groups are
+  // meant to collect calls side by side.
   const others = open.filter(({ handler }) => handler !== target.handler || !flow?.group?.isOfKey);
   groups.require(others.map(({ id }) => id));
   const sender = senderOf(call);
-  // A batch can always run early, since it drops no input. Other groups would be useless if any
-  // call ended their wait, so only a call from the same sender or to the same handler does.
+  // A batch can always run early, since it drops no input. A debounce or singleton would be useless
+  // if every call ended its wait, so only a call from the same sender or to the same handler does.
   const goesFirst = ({ id, handler }: OpenGroup) =>
     groups.get(id)?.waiting.some((member) => {
       return member.call !== undefined || member.sender === sender || handler === target.handler;

@@ -51,7 +51,8 @@ export function admitOrJoinGroup(turn: Turn, candidate: AdmissionCandidate): voi
     admit(turn, withMembership(candidate, { homeId: group.id, ticket: 0 }));
     return;
   }
-  // A restart has an older input than the calls that wait.
+  // A new exclusive call first makes the key's waiting groups run. A restart does not, since its
+  // input is older than theirs.
   const isLater = isExclusive(metadata.target) && metadata.invokedBy.kind !== "restart-as-new";
   if (isLater) startEarlierCalls(turn, metadata);
   if (group === undefined) admit(turn, candidate);
@@ -167,8 +168,8 @@ export function applyGroupOrder(turn: Turn, message: GroupOrder): void {
   const { targetId: id, ticket, homeId: groupId, order, priority } = message;
   const status = turn.state.invocations.get(id);
   if (status?.metadata.seat?.ticket !== ticket || status.kind === "completed") {
-    // Defer the message to a later record, since the next call that the group chooses may be gone
-    // too.
+    // The call is gone, so tell its group. Do that in a later log record, since the next call that
+    // the group chooses may be gone too.
     const member = { id, ticket };
     sendLater(turn, {
       kind: "leave-group",
@@ -225,9 +226,11 @@ export function reportEndToGroup(
   if (seat === undefined) return;
   const isStopped =
     result.kind === "failure" && (result.failure === CANCELED || result.failure === KILLED);
-  // A call that is stopped before it runs does not fail the other calls, unless it is their batch.
+  // If a call is cancelled or killed before it runs, the group's other calls do not share that
+  // failure. A batch invocation is the exception.
   const isShared = hasRun || !isStopped || (flow?.group?.parts.length ?? 0) > 0;
-  // The calls of a stopped batch do not count as refused, so repeated requests must not run them.
+  // Report a cancelled or killed batch as having run. Its calls then do not count as refused, so a
+  // client's retry does not run them again.
   const isFinal = isStopped && isShared && hasWaitRule(turn.state);
   const mayBeHeld = !isShared && flow?.refusable !== undefined;
   send(turn, {

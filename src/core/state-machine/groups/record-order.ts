@@ -20,14 +20,20 @@ import type { Group, GroupJoinRequest, GroupMember, SourceOrder } from "./group-
 import { emptyGroup, orderRowId, sendGroupOrder } from "./runs.ts";
 import { setGroupTimer } from "./window.ts";
 
-/** Beyond these bounds, the coordinator lets records join out of order. */
+/**
+ * The most sources that one call group tracks. Beyond this and the two bounds below, the
+ * coordinator lets records join out of order.
+ */
 const SOURCES_MAX = 1_024;
 const HELD_MAX = 2 * RECORD_ORDER.callsMax;
 const HELD_BYTES_MAX = 2 * RECORD_ORDER.bytesMax;
 const NEWEST_WINS: readonly string[] = ["debounce", "next", "replace"];
 const CANCEL = { order: "cancel" } as const;
 
-/** Tells the group of a duplicate source record not to wait for that record. */
+/**
+ * Tells a call group that an ingested record was a duplicate, so that the group does not wait for
+ * it.
+ */
 export function skipDuplicateRecord(turn: Turn, { id, target, flow }: InvocationRequest): void {
   const group = flow?.group;
   if (group?.position === undefined) return;
@@ -80,7 +86,10 @@ export function wakeRecordOrder(turn: Turn, rowId: InvocationId, row: Group): vo
   );
 }
 
-/** Marks a held call that has ended, so that it fills its position without joining. */
+/**
+ * Handles a call that ended while it was held back for an earlier record. The call will not join
+ * its group, but keeps its position so that later records can follow.
+ */
 export function dropHeld(turn: Turn, groupId: InvocationId, { id, ticket }: GroupMember): void {
   const rowId = orderRowId(groupId);
   const row = turn.state.groups.get(rowId);
@@ -117,8 +126,9 @@ function advance(turn: Turn, source: SourceOrder, isForced: boolean): SourceOrde
 }
 
 /**
- * A record that the group has stopped waiting for must not take the place of a newer one. The time
- * counts too, since two producers with one name may use any offsets.
+ * Returns whether a late record is older than one that has already joined, in a group where the
+ * newest call wins. It must not replace the newer call. The send time is compared too, since two
+ * producers with the same name may use any offsets.
  */
 function isOutdated(message: GroupJoinRequest, { last }: SourceOrder): boolean {
   const { offset, sentMs } = positionOf(message);

@@ -1,5 +1,5 @@
 /**
- * Ends the running call of a `cancelReplaced` singleton, even if the call cannot handle its
+ * Ends the running call of a singleton in mode `replace`, even if the call cannot handle its
  * cancellation.
  */
 import type {

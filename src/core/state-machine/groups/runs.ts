@@ -24,8 +24,8 @@ import { applyGroupOrder } from "./member.ts";
 const encoder = new TextEncoder();
 
 /**
- * Returns the id of a new row for one run, in the group's partition. A batch also runs under that
- * id.
+ * Returns a fresh id for the row that tracks one run of a call group, in the group's partition. A
+ * batch also uses it as its invocation id.
  */
 export function newRunId(turn: Turn, groupId: InvocationId): InvocationId {
   const name = `run,${groupId},${turn.nowMs},${turn.state.nextSequence()}`;
@@ -33,14 +33,14 @@ export function newRunId(turn: Turn, groupId: InvocationId): InvocationId {
 }
 
 /**
- * Returns the id of the row that holds a runner's followers once its singleton has queued the next
- * run.
+ * Returns the id of the row that holds the calls waiting for a singleton's earlier run, once the
+ * singleton has queued its next run.
  */
 export function earlierRunId(groupId: InvocationId, { id, ticket }: GroupMember): InvocationId {
   return withUuid(groupId, sha256(encoder.encode(`earlier,${groupId},${id},${ticket}`)));
 }
 
-/** Returns the id of the row that orders a group's source records. */
+/** Returns the id of the row that restores the order of a call group's ingested records. */
 export function orderRowId(groupId: InvocationId): InvocationId {
   return withUuid(groupId, sha256(encoder.encode(`order,${groupId}`)));
 }
@@ -79,8 +79,8 @@ export function runNewest(
 }
 
 /**
- * Starts the next run of a singleton. A sequel at the front runs alone; otherwise one run serves
- * all waiting calls.
+ * Starts the next run of a singleton. If the singleton itself sent the first waiting call (a
+ * sequel), that call runs alone. Otherwise one run serves all waiting calls.
  */
 export function runNext(turn: Turn, groupId: InvocationId, { service, waiting }: Group): void {
   const count = waiting[0]?.isSequel === true ? 1 : waiting.length;
@@ -92,8 +92,8 @@ function priorityOf({ priority = PRIORITIES.usual }: GroupMember): number {
 }
 
 /**
- * Sends an order to a member. In a group of one key, `run` is applied immediately, so that no later
- * call in this log record overtakes the member.
+ * Tells a group member to run or to cancel. If the group belongs to one object key, `run` is
+ * applied immediately, so that no later call in this log record overtakes the member.
  */
 export function sendGroupOrder(
   turn: Turn,
@@ -103,7 +103,8 @@ export function sendGroupOrder(
 ): void {
   const message = { kind: "group-order", targetId, ticket, homeId: groupId, ...content } as const;
   if (isOfKey === true && content.order === "run") applyGroupOrder(turn, message);
-  // One log record may let thousands of records join, each of which cancels the one before.
+  // Defer the cancellation: one log record may let thousands of ingested records join, each of
+  // which cancels the one before.
   else if (isRecord === true && content.order === "cancel" && hasWaitRule(turn.state))
     sendLater(turn, message);
   else send(turn, message);

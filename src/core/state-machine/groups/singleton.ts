@@ -25,7 +25,8 @@ export function joinSingleton(turn: Turn, known: Group, message: GroupJoinReques
   const { targetId: groupId } = message;
   const { mode } = message.group;
   const { runner, followers, waiting, toldAtMs: orderedAtMs = 0 } = known;
-  // The source record's sender found the group free, and can no longer receive a refusal.
+  // An ingested record was acknowledged while the singleton was free, and can no longer be refused.
+  // Give it a separate run instead.
   const isConfirmed =
     mode === "refuse" && message.member.isRecord === true && hasWaitRule(turn.state);
   const member = isConfirmed ? { ...message.member, isSequel: true } : withSequel(message, runner);
@@ -71,8 +72,8 @@ function withSequel(
   runner: GroupMember | undefined,
 ): GroupMember {
   if (group.mode !== "join" && group.mode !== "refuse") return member;
-  // A delayed call is a sequel only while its sender runs, or two chains of such calls would never
-  // merge.
+  // A delayed call counts as sent by its own singleton only while its sender still runs. Otherwise
+  // two chains of calls that each schedule their successor would never merge.
   const isOfRunner = runner !== undefined && member.sender === runner.id && !group.isAwaited;
   return group.isSequel === true || isOfRunner ? { ...member, isSequel: true } : member;
 }

@@ -21,7 +21,8 @@ export function joinWindow(turn: Turn, known: Group, message: GroupJoinRequest):
       calls.length / GROUP_CALLS_MAX,
       itemsMax === undefined ? 0 : batchFillOf(calls, itemsMax),
     );
-  // The timer may be late, for example after a leader change.
+  // Close the window first if this call would overfill it, or if it is already due. Its timer may
+  // be late, for example after a leader change.
   const isOver =
     known.window !== undefined &&
     (known.window.dueMs <= turn.nowMs || fill([...known.waiting, member]) > 1);

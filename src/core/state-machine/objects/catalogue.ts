@@ -12,7 +12,10 @@ export interface ObjectRule {
   readonly expiresAfterMs: number | undefined;
   /** The handler that runs before an object expires. */
   readonly handler: string | undefined;
-  /** The sources of the fields to index, with `KEY_SOURCE`; empty without an index. */
+  /**
+   * The state fields to index, each as a state key and a path in its value, plus `KEY_SOURCE`.
+   * Empty if the service has no index.
+   */
   readonly sources: readonly string[];
   /** Unreadable state gets a distinct index value instead of `null`. See `fieldReader`. */
   readonly marksUnreadable?: boolean | undefined;
@@ -29,17 +32,26 @@ export interface CataloguedField {
   readonly isComplete: boolean;
 }
 
-/** A scan of all existing objects, which follows a change of the rule. */
+/**
+ * A scan that indexes existing objects or queues them for expiry, after a service's index or expiry
+ * settings have changed.
+ */
 export interface CataloguePass {
   /** Distinguishes this scan from earlier scans. */
   readonly number: number;
-  /** The scan's cursor: the last instance that it has passed, which may belong to any service. */
+  /**
+   * The scan's cursor: the identity of the last object that it has passed, which may belong to any
+   * service.
+   */
   readonly after: string | undefined;
   /** Whether the scan also adds the objects to the expiry queue. */
   readonly enqueues: boolean;
 }
 
-/** A service's row in the catalogue: its rule as applied, with the progress of the work for it. */
+/**
+ * The expiry and index settings that a partition has applied for one service, with the progress of
+ * indexing and expiring its objects.
+ */
 export interface CataloguedService
   extends Pick<ObjectRule, "expiresAfterMs" | "handler" | "marksUnreadable"> {
   /**
@@ -48,7 +60,8 @@ export interface CataloguedService
    */
   readonly sinceMs: number;
   /**
-   * Identifies the rows with the indexed values of the service's objects. It is 0 without an index.
+   * A number that tags the stored rows with the indexed values of this service's objects. It is 0
+   * if the service has no index.
    */
   readonly epoch: number;
   readonly fields: readonly CataloguedField[];
@@ -57,7 +70,7 @@ export interface CataloguedService
   readonly running: readonly InvocationId[];
 }
 
-/** The times in the row of an object that can expire. */
+/** The timestamps that are stored with an object to decide when it expires. */
 export interface ObjectTimes {
   /** The time of the last write, or 0 if no write was tracked. */
   readonly writtenAtMs: number;
@@ -107,7 +120,10 @@ export interface CatalogueTables {
 
 /** A step of catalogue maintenance that a leader proposes. */
 export type CatalogueStep =
-  /** The catalogue's services differ from the rules, for example after a resize. */
+  /**
+   * Applies the services' current expiry and index rules, if the catalogue differs from them, for
+   * example after a resize.
+   */
   | { readonly kind: "follow-rules" }
   | {
       readonly kind: "pass";

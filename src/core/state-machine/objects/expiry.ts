@@ -27,7 +27,10 @@ import { afterChange, beforeChange, enqueueForExpiry } from "./state-changes.ts"
 
 /** The most expiry handlers that one partition runs concurrently for one service. */
 export const EXPIRY_HANDLERS_MAX = 8;
-/** An object in use is checked again after a tenth of its idle time, within these bounds. */
+/**
+ * Bounds of the delay before an object that is due to expire, but is in use, is checked again. The
+ * delay is a tenth of its idle time.
+ */
 const RETRY_MS = { min: 1_000, max: 60 * 60_000 };
 
 const NO_INPUT = new Uint8Array(0);
@@ -67,7 +70,8 @@ export function applyExpire(turn: Turn, step: CatalogueStep & { readonly kind: "
       againAt(turn.nowMs + Math.min(Math.max(tenthMs, RETRY_MS.min), RETRY_MS.max));
     } else if (callee === undefined || callId === undefined) expire(turn, name, instance);
     else {
-      // Unless the handler lets the object expire, it stays for another period.
+      // Queue the object for another expiry period, in case the expiry handler ends without
+      // expiring it.
       againAt(turn.nowMs + afterMs);
       callHandler(turn, { id: callId, instance, flow }, callee);
       running.push(callId);
@@ -107,18 +111,20 @@ function callHandler(
 }
 
 /**
- * Cancels an invocation if it is an expiry handler that still waits for its limit. It holds the
- * key, so a new call or a patch would have to wait too, although that use keeps the object alive
- * anyway.
+ * Cancels an invocation if it is an expiry handler that still waits for a flow-control limit. The
+ * handler holds the object's lock, so it would delay a new call or state change, which keeps the
+ * object alive anyway.
  */
 export function dropWaitingExpiry(turn: Turn, service: string, ownerId: InvocationId): void {
   const { running = [], handler } = turn.state.catalogue.services().get(service) ?? {};
-  // A restore into different partitions loses the list of running expiry handlers.
+  // Do not rely on `running` alone: a restore into different partitions loses that list of expiry
+  // handlers.
   const looksUp = handler !== undefined && hasWaitRule(turn.state);
   if (!looksUp && !running.includes(ownerId)) return;
   const status = turn.state.invocations.get(ownerId);
   if (status?.kind !== "inboxed" || hasRun(status) || status.metadata.isExpiry !== true) return;
-  // Calls of format 5 have no flow, and their logs must give the same rows.
+  // Expiry calls from data format 5 have no flow-control options. Do not cancel them, so that
+  // replaying an old log gives the same state.
   if (!looksUp && status.metadata.flow === undefined) return;
   completeUnstarted(turn, ownerId, status, { kind: "failure", failure: CANCELED });
 }
@@ -148,8 +154,9 @@ export function finishExpiry(
   if (!isDone || service === undefined) return;
   if ((service.handler ?? target.handler) !== target.handler) return;
   const times = objects.times(instance);
-  // Check for a write, tracked or not, since the handler's creation. The handler may have run for
-  // longer than the expiry time after writing.
+  // Keep the object if it may have been written since the expiry handler was created. Its idle time
+  // does not show that, since the handler may have run for longer than the expiry time after
+  // writing.
   if (Math.max(times?.writtenAtMs ?? 0, service.sinceMs) >= createdAtMs) return;
   const idleAtMs = expiresAtMs(service, times) ?? Number.POSITIVE_INFINITY;
   const next = objects.inboxHead(instance) ?? objects.groupedCalls(instance);

@@ -60,13 +60,13 @@ function follow({ state, nowMs }: Turn, rule: ObjectRule): CataloguedService | u
   const fields = sources.map((source) => {
     const known = oldFields.find((field) => field.source === source);
     if (known === undefined) return { source, number: state.nextSequence(), isComplete: false };
-    // The existing entries stay in use while the scan reads their values again with the new
-    // setting.
+    // If `marksUnreadable` has changed, keep the field's index entries in use, but mark the field
+    // incomplete so that a scan indexes it again.
     return marksUnreadable === before?.marksUnreadable ? known : { ...known, isComplete: false };
   });
   const beginsToExpire = expiresAfterMs !== undefined && !didExpire;
   const hasNewFields = fields.some((field) => !oldFields.includes(field));
-  // The scan also deletes the values of removed fields from the rows.
+  // Removing an indexed field also needs a scan, to delete its values from the objects' rows.
   const needsPass = beginsToExpire || hasNewFields || (removed.length > 0 && fields.length > 0);
   const enqueues = beginsToExpire || before?.pass?.enqueues === true;
   return {
@@ -82,8 +82,8 @@ function follow({ state, nowMs }: Turn, rule: ObjectRule): CataloguedService | u
 }
 
 /**
- * Catalogues one page of the scan. Objects that are created or changed meanwhile are catalogued
- * when they are written.
+ * Indexes one page of a scan of existing objects, and queues them for expiry if needed. Objects
+ * that are created or changed during the scan are handled when they are written.
  */
 export function applyCataloguePass(
   turn: Turn,

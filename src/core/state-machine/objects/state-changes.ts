@@ -3,12 +3,15 @@ import { fieldReader, stateNameOf } from "#core/model/services/object-settings";
 import type { Turn } from "../turn.ts";
 import type { CataloguedService, IndexedValues, ObjectTimes } from "./catalogue.ts";
 
-/** An object of a catalogued service. */
+/** An object of a service that has an expiry or an index. */
 export interface CataloguedObject {
   readonly name: string;
   readonly service: CataloguedService;
   readonly instance: string;
-  /** The object's times before the change. The store deletes them with the object's last value. */
+  /**
+   * The object's expiry timestamps from before the change of state. The store deletes them together
+   * with the object's last state value.
+   */
   readonly times: ObjectTimes | undefined;
 }
 
@@ -97,7 +100,8 @@ export function indexObject(
     if (old !== undefined) catalogue.removeEntry({ field, value: old, instance });
     if (value !== undefined) catalogue.addEntry({ field, value, instance });
   }
-  // The row may also have values of fields that were removed.
+  // The number of values also differs if the stored row has values of fields that are no longer
+  // indexed.
   if (hasChanged || after.length !== (before?.length ?? 0)) {
     catalogue.putValues(service.epoch, instance, hasState ? after : undefined);
   }

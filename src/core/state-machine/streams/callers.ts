@@ -54,8 +54,8 @@ interface Calling {
 }
 
 /**
- * Reopens the writers in the journal prefix of a restart. If a stream refuses, the handler's later
- * commit fails.
+ * Reopens the stream writers of an invocation that is restarted from a prefix of its journal. If a
+ * stream refuses, the handler's later commit fails.
  */
 export function reopenWriters(
   turn: Turn,
@@ -92,8 +92,8 @@ function callStream(
 }
 
 /**
- * Returns the caller's attached streams after a request. An extra entry is harmless, since that
- * stream ignores the end of the invocation.
+ * Returns the streams to notify when the calling invocation ends, updated for a request. An extra
+ * entry is harmless, since that stream ignores the notification.
  */
 function attachedStreamsAfter(
   attached: readonly AttachedStream[],

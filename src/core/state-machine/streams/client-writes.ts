@@ -28,7 +28,8 @@ import type { StreamHead } from "./stream-rows.ts";
 type Create = StreamWrite & { readonly kind: "create" };
 
 /**
- * A sender's last batch is kept this long, which is many times longer than a node retries a batch.
+ * The time for which a node's last batch of writes is kept to detect retries. It is many times
+ * longer than a node retries a batch.
  */
 const SENDER_KEPT_MS = 10 * 60_000;
 
@@ -38,7 +39,8 @@ export function applyWriteStreams(turn: Turn, command: CommandOf<"write-streams"
   const { streams } = turn.state;
   const last = streams.senders().get(sender);
   if (last !== undefined && number <= last.number) {
-    // A lower number is a batch that the node has abandoned, so its outcomes are not needed.
+    // This batch is a retry, so repeat its outcomes. The node has abandoned a batch with a lower
+    // number, and needs no outcomes for it.
     const outcomes = number === last.number ? last.outcomes : [];
     reply(turn, requestId, { kind: "streams-written", outcomes });
     return;

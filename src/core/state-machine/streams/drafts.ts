@@ -26,11 +26,14 @@ import {
 } from "./stream-rows.ts";
 
 /**
- * A commit can name one of this many earlier drafts. Only late runs begin a draft after the
- * journaled run has.
+ * The number of ended drafts that a stream remembers, so that a commit can still name them. That is
+ * needed only if a stale run of a step begins a draft after the run that the journal has recorded.
  */
 const PAST_DRAFTS_MAX = 16;
-/** The most discarded ranges in a stream. Consecutive failed runs share one range. */
+/**
+ * The most ranges of discarded drafts that a stream may have. Consecutive failed runs of a step
+ * share one range.
+ */
 const DISCARDED_MAX = 10_000;
 
 export function openWriter(
@@ -59,7 +62,8 @@ export function beginDraft(
   if (writer?.id !== writerId) return writerEnded(edit.head);
   const problem = findTooManyDiscarded(edit.head);
   if (problem !== undefined) return problem;
-  // The id is a hash, so that after a restore no new draft gets an id that a journal already has.
+  // Use a hash as the draft's id, so that after a restore a new draft cannot reuse an id that a
+  // journal has recorded.
   const id = `${nextHash(Number(writer.draft?.id ?? pastDrafts.at(-1)?.id ?? 0), edit.turn)}`;
   endDraft(edit, false);
   const draft = { id, from: undefined, count: 0, producers: [], order: undefined };
@@ -126,8 +130,8 @@ function endDraft(edit: StreamEdit, isKept: boolean): void {
 }
 
 /**
- * Discards a draft: appends a reset, and then repeats the appends that came from elsewhere during
- * the draft.
+ * Discards a draft (the messages of one run of a step). Appends a reset that tells readers to drop
+ * everything since the draft began, and then repeats the appends that others made meanwhile.
  */
 function discard(edit: StreamEdit, { from, count }: OpenDraft, reset: Uint8Array): void {
   if (from === undefined) return;

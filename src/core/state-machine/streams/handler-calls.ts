@@ -25,10 +25,16 @@ export type StreamMessage =
       readonly targetId: InvocationId;
       readonly request: StreamRequest;
       readonly caller: StreamCaller;
-      /** Undefined if the handler does not wait for a response. */
+      /**
+       * Identifies the journal completion that receives the response. Undefined if the handler does
+       * not wait for one.
+       */
       readonly completionId: number | undefined;
     }
-  /** An invocation has ended that had a writer open, or whose end closes the stream. */
+  /**
+   * Notifies a stream that an invocation has ended which had a writer open on it, or whose end
+   * closes it.
+   */
   | {
       readonly kind: "leave-stream";
       readonly targetId: InvocationId;

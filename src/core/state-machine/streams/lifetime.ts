@@ -43,7 +43,7 @@ export function fireStreamTimer(turn: Turn, timer: Timer & { readonly kind: "str
   const edit = findStream(turn, timer.streamId);
   if (edit?.head.timerMs !== timer.timeMs) return;
   if (expiryOf(edit.head) <= turn.nowMs) {
-    // Invocations keep the stream alive beyond its retention.
+    // The stream's retention has passed, but invocations still use it, so extend its life.
     endOldWaits(edit, turn.nowMs);
     changeHead(edit, { touchedAtMs: turn.nowMs });
   }

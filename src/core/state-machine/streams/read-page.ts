@@ -5,7 +5,10 @@ import type { StreamOffset, StreamRefusal } from "#core/model/index";
 import { refusal } from "./stream-edit.ts";
 import type { ChunkRange, StreamChunk, StreamHead } from "./stream-rows.ts";
 
-/** `committed` leaves out discarded drafts and resets, and ends before an open draft. */
+/**
+ * Selects the messages that a reader sees. `committed` omits the output of failed runs of a step
+ * (discarded drafts and their resets), and ends before a draft that is still open.
+ */
 export type StreamView = "all" | "committed";
 
 export interface PageRequest {

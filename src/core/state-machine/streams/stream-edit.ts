@@ -16,11 +16,16 @@ import { expiryOf, type StreamChunk, type StreamHead, type StreamPosition } from
 export interface StreamEdit {
   readonly turn: Turn;
   readonly id: InvocationId;
-  /** Each change replaces this value, and `storeStream` stores the final one. */
+  /**
+   * The stream's metadata. Each change replaces this value, and `storeStream` stores the final one.
+   */
   head: StreamHead;
 }
 
-/** Trim points per `keptBytes`. A trimmed stream keeps about 1/16 more than it has to. */
+/**
+ * A stream records this many positions at which it can be trimmed for every `keptBytes` of data. It
+ * therefore keeps about 1/16 more than it has to.
+ */
 const TRIM_POINTS_PER_SIZE = 16;
 const FIRST_POSITION: StreamPosition = { ...FIRST_OFFSET, bytes: 0, count: 0 };
 
@@ -83,8 +88,9 @@ export function appendChunk(
 }
 
 /**
- * Returns the hash of the next offset. It comes from the record's time and log index, which differ
- * if the stream was recreated or restored. It has 52 bits, and reveals nothing about the messages.
+ * Returns the hash that is part of the stream's next offset. It is derived from the log record's
+ * time and index, so it differs if the stream was recreated or restored. It has 52 bits, and
+ * reveals nothing about the messages.
  */
 export function nextHash(hash: number, { nowMs, logIndex }: Turn): number {
   const high = mix(Math.floor(hash / 2 ** 32), mix(hash >>> 0, logIndex));
@@ -99,8 +105,8 @@ function mix(left: number, right: number): number {
 }
 
 /**
- * The bounds on appends and bytes since an open draft's first message. One record may copy them
- * all.
+ * The most appends and bytes that a stream accepts from the first message of an uncommitted draft
+ * on. They are bounded because one log record may have to copy them all.
  */
 export const DRAFT_APPENDS_MAX = 200_000;
 export const DRAFT_BYTES_MAX = 32 * 1024 * 1024;
@@ -124,7 +130,10 @@ export function findExceededBound(
   return refusal("STREAM_FULL", head, `takes at most ${bound} while one draft is open`);
 }
 
-/** Trims the front, sets the timer, and stores the head. */
+/**
+ * Stores an edited stream: trims its oldest messages, sets its expiry timer, and writes its
+ * metadata.
+ */
 export function storeStream(edit: StreamEdit): void {
   trimFront(edit);
   const { turn, id, head } = edit;

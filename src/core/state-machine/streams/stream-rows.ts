@@ -17,14 +17,17 @@ export interface StreamPosition extends StreamOffset {
 
 /** One append. Its row never changes. */
 export interface StreamChunk extends StreamMessages {
-  /** `before` and `after` are the hashes of the offsets on both sides of this append. */
+  /**
+   * Each offset of a stream includes a hash. `before` is that of the offset before this append, and
+   * `after` that of the offset after it.
+   */
   readonly before: number;
   readonly after: number;
   /** Whether the append belongs to a draft. */
   readonly isDraft?: boolean | undefined;
   /**
-   * Set only in a reset: the number of messages that readers must drop. `data` then has the reset's
-   * other JSON members.
+   * Set only in a reset message, which retracts a failed step's output: the number of messages that
+   * readers must drop. `data` then has the reset's other JSON members.
    */
   readonly drop?: number | undefined;
 }
@@ -42,7 +45,7 @@ export interface StreamCaller {
 export interface AppendOrder {
   /** The last append of each producer. */
   readonly producers: readonly StreamProducer[];
-  /** The last `Stream-Seq`. */
+  /** The last value of the `Stream-Seq` header, with which clients order their appends. */
   readonly order: string | undefined;
 }
 
@@ -125,7 +128,7 @@ export interface StreamHead extends StreamAddress, StreamExpiry, AppendOrder {
   readonly waiting: readonly WaitingRead[];
 }
 
-/** The last batch of writes from one run of a node, kept to recognise a retry. */
+/** The last batch of stream writes that one node process has sent, kept to recognise a retry. */
 export interface StreamSender {
   readonly number: number;
   readonly timeMs: number;
@@ -148,11 +151,11 @@ export interface StreamTables {
   expect(ids: readonly InvocationId[]): void;
   /** Stores a head, or deletes it if `head` is undefined. */
   putHead(id: InvocationId, head: StreamHead | undefined): void;
-  /** The range must be between the start and the end of the stream. */
+  /** Reads the appends in a range, which must be between the start and the end of the stream. */
   chunks(id: InvocationId, range: ChunkRange): readonly StreamChunk[];
-  /** `position` must be the end of the stream. */
+  /** Stores an append at `position`, which must be the end of the stream. */
   addChunk(id: InvocationId, position: number, chunk: StreamChunk): void;
-  /** `from` must be the start of the stream. */
+  /** Removes the oldest appends. `from` must be the start of the stream. */
   removeChunks(id: InvocationId, from: number, to: number): void;
   senders(): ReadonlyMap<string, StreamSender>;
   putSender(name: string, sender: StreamSender | undefined): void;
@@ -176,7 +179,8 @@ export function expiryOf(head: StreamHead): number {
 }
 
 /**
- * The default retention does not end while invocations use a stream. A TTL or an expiry time does.
+ * Returns whether a stream has expired. The default retention does not expire a stream that
+ * invocations still use, but a TTL or an expiry time does.
  */
 export function isExpired(head: StreamHead, nowMs: number): boolean {
   if (nowMs < expiryOf(head)) return false;

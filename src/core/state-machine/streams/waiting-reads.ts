@@ -19,8 +19,8 @@ import { changeHead, refusal, type StreamEdit } from "./stream-edit.ts";
 import { needsTouch, type StreamCaller, type WaitingRead } from "./stream-rows.ts";
 
 /**
- * The bounds of a page, which stays in the reader's journal. An encrypted page stores two parts for
- * each append.
+ * Size limits for the page of messages that a handler reads, since the page is stored in its
+ * journal. An encrypted page stores two parts for each append.
  */
 const PAGE = { view: "committed", bytesMax: 256 * 1024, appendsMax: 400 } as const;
 const WAITING_MAX = 1_000;
@@ -98,7 +98,10 @@ function pageAfter({ turn, id, head }: StreamEdit, from: StreamOffset | "start")
   return readPage(head, { ...PAGE, from }, (range) => turn.state.streams.chunks(id, range));
 }
 
-/** Builds a page's JSON. Encrypted messages stay encrypted, spliced between the plain parts. */
+/**
+ * Builds the JSON result for a page of messages. Encrypted messages are not decrypted: they are
+ * stored as separate parts between the plaintext parts of the JSON.
+ */
 function resultOf(page: Pick<ChunkPage, "chunks" | "next" | "isAtEnd">): InvocationResult {
   const { chunks, next, isAtEnd } = page;
   const parts = [

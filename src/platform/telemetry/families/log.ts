@@ -151,7 +151,10 @@ export function metadataFamilies(registry: MetricRegistry) {
       "Last entry of the log of the documents.",
     ),
     leaderId: registry.readGauge(`${replicated}_leader_id`, "Node that leads the documents."),
-    /** Restate reports the term under this mistaken name, and its dashboards read it here. */
+    /**
+     * The Raft term of the metadata group. Restate exports it under the misleading name
+     * `…_snapshot_bytes`, which its dashboards read.
+     */
     term: registry.readGauge(
       `${replicated}_snapshot_bytes`,
       "Term of the leader of the documents; the name is Restate's.",

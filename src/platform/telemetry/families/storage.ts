@@ -139,7 +139,10 @@ export function storageFamilies(registry: MetricRegistry) {
   };
 }
 
-/** Uses the quantiles of Restate's RocksDB metrics, which differ from those of other summaries. */
+/**
+ * Converts a distribution to Prometheus summary samples. It uses the quantiles of Restate's RocksDB
+ * metrics, which differ from those of other summaries.
+ */
 function samplesOf(distribution: EngineDistribution | undefined): MetricSample[] {
   if (distribution === undefined) return [];
   const { p50, p95, p99, max, sum, count } = distribution;

@@ -50,7 +50,7 @@ export interface AttemptContext extends CallingHandler {
   readonly bodyBytesMax: number;
   readonly futureDepthMax: number;
   readonly resolveCommand: ResolveCommand;
-  /** Reads from the invocation's result how many units it used. */
+  /** Reads from the invocation's result how many flow control units it used. */
   readonly used?: ((result: Uint8Array) => Units) | undefined;
 }
 
@@ -108,7 +108,10 @@ export type AttemptAction =
   | { readonly kind: "report"; readonly event: AttemptEvent }
   | { readonly kind: "write"; readonly buffers: readonly Uint8Array[] }
   | { readonly kind: "half-close" }
-  /** No further message may be passed to `advance` before the event `looked-up`. */
+  /**
+   * Requests an asynchronous lookup for a command. The caller must pass no further message to the
+   * state machine until the event `looked-up`.
+   */
   | { readonly kind: "look-up"; readonly frame: Frame; readonly late: DeferredCommand }
   | { readonly kind: "finish"; readonly outcome: AttemptOutcome };
 
@@ -132,18 +135,21 @@ export interface Attempt {
   phase: "live" | "half-closed" | "over";
   hasHead: boolean;
   isPinned: boolean;
-  /** Index of the next command among commands. */
+  /** Number of commands so far, which is the command index of the next one. */
   commandCount: number;
   hasOutput: boolean;
   /** Notifications up to this entry index have been sent. */
   lastEntryIndex: number;
-  /** The attempt stored a command or a proposal. */
+  /** True once the attempt has stored a command or the proposed result of a `ctx.run` step. */
   hasProgress: boolean;
   /** The future that the handler reports it is waiting for (protocol 7). */
   awaitingOn: Future | undefined;
   /** True if the handler's last message said that it waits, and nothing was sent to it since. */
   isAwaiting: boolean;
-  /** Steps that were announced and have no result, by completion id; undefined before the first. */
+  /**
+   * The `ctx.run` steps that were started and have no result, by completion id. Undefined before
+   * the first step.
+   */
   unfinishedSteps: Map<number, RelatedCommand> | undefined;
 }
 
@@ -171,7 +177,7 @@ export function createAttempt(
   };
 }
 
-/** True while a step of the handler may be running. */
+/** True while a `ctx.run` step of the handler may be running. */
 export function isInStep({ unfinishedSteps }: Attempt): boolean {
   return unfinishedSteps !== undefined && unfinishedSteps.size > 0;
 }

@@ -60,7 +60,7 @@ export function advanceMessage(
 }
 
 function malformed(type: number, reason: string): string {
-  // Such reasons match Restate's message text, so they get no prefix.
+  // Reasons that begin with "malformed" already match Restate's error text, so they get no prefix.
   if (reason.startsWith("malformed ")) return reason;
   return `cannot decode message ${printedType(type)}: ${reason}`;
 }

@@ -1,6 +1,6 @@
 /**
- * Tracks steps that a handler has announced and that have no result yet. Only the handler can
- * produce their results, so the next attempt has to run them.
+ * Tracks the `ctx.run` steps that a handler has announced and that have no result yet. Only the
+ * handler can produce their results, so the next attempt has to run them.
  */
 import {
   CANCEL_SIGNAL,
@@ -54,12 +54,11 @@ export function findAwaitedStep(future: Future, steps: OwnSteps): RelatedCommand
 }
 
 /**
- * Returns the part of a future that others can complete. The handler's own steps count as
- * available, since the next attempt runs them.
+ * Returns an awaited future without the handler's unfinished `ctx.run` steps, which only the next
+ * attempt can complete.
  *
- * If a step is an alternative to something else, the invocation waits for the latter: `step or
- * awakeable` becomes `awakeable`. If both are needed, the step runs once the other part is
- * complete.
+ * If a step races something else, the invocation waits for the latter: `step or awakeable` becomes
+ * `awakeable`. If both are needed, the step runs once the other part is complete.
  * @returns undefined if only the cancellation signal remains
  */
 export function awaitedOfOthers(future: Future, steps: OwnSteps): Future | undefined {
@@ -67,7 +66,10 @@ export function awaitedOfOthers(future: Future, steps: OwnSteps): Future | undef
   return hasOthers(rest) ? rest : undefined;
 }
 
-/** A future without the steps, and whether they alone resolve it. */
+/**
+ * A future with its unfinished `ctx.run` steps removed. `isGiven` is true if those steps alone
+ * would resolve it.
+ */
 interface Remainder {
   readonly rest: Future;
   readonly isGiven: boolean;
@@ -93,7 +95,7 @@ function isEmpty({ completions, signals, namedSignals, nested }: Future): boolea
   return completions.length + signals.length + namedSignals.length + nested.length === 0;
 }
 
-/** True if something other than the signal of a cancellation is awaited. */
+/** True if the future awaits anything other than the cancellation signal. */
 function hasOthers({ completions, signals, namedSignals, nested }: Future): boolean {
   return (
     completions.length > 0 ||

@@ -26,7 +26,10 @@ const TEXT_LENGTH_MAX = 64 * 1024;
 const JOURNAL_MISMATCH = 570;
 const PROTOCOL_VIOLATION = 571;
 
-/** Suspends, or fails if there is nothing to wait for, or pauses if the tree is too deep. */
+/**
+ * Handles a Suspension message. Fails the attempt if it awaits nothing, and pauses the invocation
+ * if its futures are nested too deeply.
+ */
 export function advanceSuspension(attempt: Attempt, body: Uint8Array): readonly AttemptAction[] {
   const { version, futureDepthMax } = attempt.context;
   const suspension = decodeSuspension(version, body, futureDepthMax);

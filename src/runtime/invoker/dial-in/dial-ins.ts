@@ -25,8 +25,8 @@ const WAIT_MS = 5_000;
 const WAITING_MAX = 10_000;
 
 /**
- * Handlers that send this much over one stream do not use pieces, so a proxy's size limit may have
- * cut them off.
+ * A handler that sent this many bytes on one stream does not split its response into several
+ * requests. If that stream breaks, a proxy's size limit may be the cause.
  */
 const PROXY_BYTES_MIN = 1.1 * REQUEST_BYTES_MAX;
 
@@ -36,7 +36,10 @@ export interface DialInIdentity {
   readonly name: string;
   /** Distinguishes the processes of one deployment name. Handlers may leave it empty. */
   readonly process: string;
-  /** Random name of this stream, to which response pieces refer. Older handlers send none. */
+  /**
+   * Random name of this stream. Separate requests that carry pieces of the response refer to it.
+   * Older handlers send none.
+   */
   readonly stream?: string | undefined;
 }
 
@@ -98,8 +101,10 @@ export class DialIns {
   }
 
   /**
-   * Receives a piece of a response. A part on the main stream says where the piece belongs.
-   * @returns an empty part if the stream is on this node; nothing if it has ended or is on another
+   * Receives a piece of a response that the handler sends as a separate request. A message on the
+   * dial-in stream marks the piece's position.
+   * @returns an empty message if that stream is on this node; nothing if it has ended or is on
+   *   another
    */
   async *takePiece(
     { stream, number }: ResponsePieceId,
@@ -132,8 +137,8 @@ export class DialIns {
   }
 
   /**
-   * Fails a request that waits too long, unless the handlers are just busy. The invoker then sees
-   * `streamsQueued`, and frees a stream.
+   * Fails a request that no dialled-in handler takes in time. If the handlers are just busy, the
+   * request keeps waiting: the invoker sees it in `streamsQueued`, and frees a stream.
    */
   #limitWait(name: string, exchange: DialInExchange): void {
     const dispatcher = this.#dispatcherOf(name);
@@ -195,7 +200,7 @@ async function takeAnswers(
     if (part.piece === undefined) await exchange.receive(part);
     else await takePiece(pieces.read(part.piece), exchange);
   }
-  // The stream closed before the part that ends the response.
+  // The stream closed before the response was complete.
   if (!exchange.isOver) throw new Error("The handlers have left");
 }
 
@@ -229,7 +234,7 @@ class DialInTransport implements Transport {
       this.#waiting.delete(exchange);
     });
     this.#open.add(exchange);
-    // No callback may run within this call.
+    // Defer the offer, since no callback may run synchronously inside `open`.
     process.nextTick(() => {
       if (!exchange.isOver) this.#offer(exchange);
     });

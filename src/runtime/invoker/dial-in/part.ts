@@ -17,15 +17,14 @@ export interface DialInHead {
 }
 
 /**
- * Bytes of a response that handlers send in one HTTP request. By default nginx allows 1 MiB,
- * including the framing.
+ * Maximum of response bytes that a dialled-in handler sends in one HTTP request. By default nginx
+ * allows 1 MiB, including the framing.
  */
 export const REQUEST_BYTES_MAX = 768 * 1024;
 
 /**
- * With this header, a node requests a head with the status `RECEIVED_STATUS` as soon as the
- * handlers have the request, before the head of their response. Earlier versions neither send nor
- * honour it.
+ * With this header, a node asks a dialled-in handler to confirm a request on receipt, with the
+ * interim status `RECEIVED_STATUS`. Earlier versions neither send nor honour it.
  */
 export const RECEIPT_HEADER = "stet-wants-receipt";
 export const RECEIVED_STATUS = 100;
@@ -35,7 +34,7 @@ export interface DialInPart {
   readonly head?: DialInHead;
   readonly data?: Uint8Array;
   readonly isEnd?: boolean;
-  /** Number of the separate request that carries the next piece of the body. */
+  /** Set if the body continues in a separate HTTP request: the number of that request. */
   readonly piece?: number;
 }
 

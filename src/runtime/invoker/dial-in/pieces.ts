@@ -10,12 +10,15 @@ interface WaitingPiece {
 }
 
 /**
- * Maximum of pending pieces. Handlers send one at a time, so the others are from tries whose
- * response was lost.
+ * Maximum of unread response pieces. Handlers send one at a time, so any others are left from
+ * requests that the handler has retried.
  */
 const WAITING_MAX = 4;
 
-/** The pending pieces of one response. A piece is not read until the main stream refers to it. */
+/**
+ * The unread pieces of one response, each of which arrives as a separate HTTP request. A piece is
+ * read only when the dial-in stream refers to it.
+ */
 export class ResponsePieces {
   readonly #waiting = new Map<number, WaitingPiece>();
 

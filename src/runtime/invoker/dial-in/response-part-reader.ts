@@ -1,4 +1,7 @@
-/** Handles the parts that handlers send on a stream before the node has a request for them. */
+/**
+ * Reads the messages from a dialled-in handler, including heartbeats that arrive before the node
+ * has a request for it.
+ */
 
 /**
  * An empty part is a heartbeat. Proxies close idle streams, usually after a minute, so handlers
@@ -23,7 +26,10 @@ export class ResponsePartReader {
     this.#answers = answers;
   }
 
-  /** Ends once `taken` is settled, or the handlers send anything else. */
+  /**
+   * Yields an echo for each heartbeat, until `taken` settles or the handler sends any other
+   * message.
+   */
   async *echoBeatsUntil(taken: Promise<unknown>): AsyncGenerator<Uint8Array> {
     const isOver = taken.then(() => false);
     while (await Promise.race([isOver, this.#isBeatNext()])) {
@@ -39,7 +45,10 @@ export class ResponsePartReader {
     return next;
   }
 
-  /** Ignores errors, since the caller of `next` gets them. */
+  /**
+   * Peeks whether the next message is a heartbeat. Ignores read errors, since the caller of `next`
+   * gets them.
+   */
   async #isBeatNext(): Promise<boolean> {
     this.#next ??= this.#answers.next();
     const next = await this.#next.catch(() => undefined);

@@ -15,7 +15,7 @@ interface AbandonedAttempt {
 export class AbandonedAttempts {
   readonly #byName = new Map<string, AbandonedAttempt>();
 
-  /** Registers a stream that its invocation has left, if the handler may still be running. */
+  /** Registers an abandoned attempt, if its handler may still be running. */
   add(active: ActiveInvocation, stream: AttemptStream): void {
     if (!stream.mayStillRun) return;
     const names = namesOf(active);

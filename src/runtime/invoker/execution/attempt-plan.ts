@@ -56,7 +56,7 @@ export type PlannedAttempt =
  * Chooses the deployment and protocol version: the pinned ones, or else the service's latest
  * deployment. The call is already accepted, so it may use deployments that new calls may not.
  * @param versionMax newest protocol version for invocations that are not pinned
- * @param joined the side of a running gradual release that gets the call instead of the latest
+ * @param joined the deployment that a running gradual release chose, which replaces the latest
  */
 export function planAttempt(
   input: AttemptInput,
@@ -88,9 +88,9 @@ export function planAttempt(
     template &&
     ((result: Uint8Array) =>
       readUsed(template, resultsOf(input, result), unreadableReporter(view, handler)));
-  // A handler that a gradual release adds also has the old side's rule, but only until it is
-  // pinned. Its streams must not change scope then, so every attempt uses the rule of its own
-  // deployment.
+  // Always use the scope rule of the attempt's own deployment. Until it is pinned, a handler that a
+  // gradual release adds also gets the old deployment's rule, and its streams must not change scope
+  // when that ends.
   const scopeRule =
     handler.scopeRule && view.allowsFlow?.() !== false
       ? schema.resolvePinnedHandler(deployment.id, target.service, target.handler)?.scopeRule

@@ -195,8 +195,8 @@ export class AttemptStarter {
 }
 
 /**
- * Tracks when the deployment confirms the request, since a start counts against a rate for longer
- * if the confirmation is late.
+ * Asks the deployment to confirm receipt of the request, if a rate limit or budget counts the
+ * attempt. The later the confirmation, the longer the attempt counts against the rate.
  */
 function withReceipt(
   request: OpenRequest,

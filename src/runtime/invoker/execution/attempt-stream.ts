@@ -74,7 +74,7 @@ export interface AttemptStreamOptions {
   readonly attempt: Attempt;
   readonly invocationId: InvocationId;
   readonly inactivityTimeoutMs: number;
-  /** For metrics. */
+  /** The protocol mode, used only for metrics. */
   readonly mode: AttemptMode;
 }
 
@@ -136,13 +136,13 @@ export class AttemptStream
    * response ends or the grace period expires, and then `onGone` is called.
    */
   mayStillRun = false;
-  /** True if the invocation had a grant from its limits when the stream opened. */
+  /** True if flow control limits had admitted the invocation when the stream opened. */
   isLimited = false;
   /** The deployment has confirmed that it has the request, before the head of its response. */
   isReceived = false;
   /** No connection to the deployment could be opened. */
   isUnreachable = false;
-  /** The attempt has failed before its handler can have run. */
+  /** True if the attempt failed so early that its handler cannot have run. */
   neverStarted = false;
   /** The response has status 502 or 503, with which a proxy reports that its backend is down. */
   isGatewayError = false;
@@ -228,9 +228,9 @@ export class AttemptStream
   }
 
   /**
-   * Called when the partition has applied the oldest pending report.
-   * @param leftCount reports still pending, including reports to limits, which this stream did not
-   *   send
+   * Called when the partition has applied the oldest pending report of events.
+   * @param leftCount the invocation's reports that are still pending, including flow control
+   *   reports, which this stream did not send
    */
   onReportApplied(leftCount: number): void {
     if (this.#reportBytes.length <= leftCount) return;
@@ -250,7 +250,10 @@ export class AttemptStream
     this.#resumeReading();
   }
 
-  /** Asks the handler to suspend now. It keeps the rest of its inactivity timeout. */
+  /**
+   * Asks the handler to suspend now. The unused part of its inactivity timeout is added to its
+   * abort timeout.
+   */
   askToSuspend(): void {
     if (this.#attempt.phase !== "live") return;
     this.#unusedInactivityMs = Math.max(0, this.#inactivityTimeoutMs - this.silentMs);
@@ -395,8 +398,9 @@ export class AttemptStream
   }
 
   /**
-   * A handler that is late to suspend gets a little more than the abort timeout, so that what it
-   * finishes in that time is kept, and its next attempt does not run concurrently.
+   * Returns the duration of the current timer. The abort timer runs a little longer than the abort
+   * timeout, so that a late handler's results are kept, and its next attempt does not run
+   * concurrently.
    */
   #timeoutMs(): number {
     if (this.#timer === "inactivity") return this.#inactivityTimeoutMs;
@@ -468,7 +472,8 @@ export class AttemptStream
   }
 
   /**
-   * Reports the events from one input as one record, and leaves the stream if the attempt is over.
+   * Reports the collected events to the partition as one log record. If the attempt is over, also
+   * resets or drains the stream.
    */
   #settle(): void {
     const outcome = this.#outcome;

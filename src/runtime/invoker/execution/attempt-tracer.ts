@@ -9,7 +9,7 @@ export interface BegunAttempt {
   readonly input: AttemptInput;
   /** Undefined if no deployment can run it. */
   readonly plan: { readonly deployment: ResolvedDeployment; readonly version: number } | undefined;
-  /** Number of the attempt since the handover, from 1. */
+  /** Number of the attempt since the invoker received the invocation, from 1. */
   readonly number: number;
   /**
    * The times at which the attempt began to wait for a slot and got one, on the monotonic clock.

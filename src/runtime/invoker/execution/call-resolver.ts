@@ -44,8 +44,8 @@ const PERMITS_TARGET: InvocationTarget = {
 };
 
 /**
- * The result of parsing a built-in call. `problem` is the handler's mistake. After `notYet`, the
- * same call may succeed later.
+ * The result of parsing a call of a built-in service: the request, a `problem` if the call is
+ * invalid, or `notYet` if the same call may succeed later.
  */
 export type BuiltInCallResult =
   | BuiltInRequest
@@ -125,14 +125,17 @@ export class CallResolver {
     return accepted({ kind: "one-way-call", call, invocationIdCompletionId, invokeTimeMs });
   }
 
-  /** During a gradual release, a call of a plain service stays on the side of its caller. */
+  /**
+   * During a gradual release, assigns a call of an unkeyed service to the same side (old or new
+   * deployment) as its caller.
+   */
   #withSide(call: ResolvedCall, caller: CallingHandler, kind: CallCommand["kind"]): ResolvedCall {
     const { serviceType, service, handler } = call.target;
     if (serviceType !== "service") return call;
     const split = this.#options.schema().splitOf?.(service, handler);
     const side = split && sideOfCaller(split, caller);
     if (side === undefined) return call;
-    // The caller does not wait for a send, so a send has no blocker.
+    // Clear `blocker` for a send: the caller does not wait for it, so it holds up no other calls.
     return { ...call, side: kind === "call" ? side : { ...side, blocker: undefined } };
   }
 

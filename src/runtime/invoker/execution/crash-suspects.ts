@@ -18,7 +18,10 @@ export const SUSPECT_BYTES_MIN: number = 4 * 1024 * 1024;
 
 /** Crashes after which an invocation is paused. */
 const CRASHES_MAX = 2;
-/** Polls for which a suspect waits while other large messages are held. Then it starts anyway. */
+/**
+ * Maximum of polls for which an invocation suspected of a crash waits for other large messages to
+ * leave memory. Then it starts anyway.
+ */
 const POLLS_MAX = 60;
 /** Maximum of marker files that are read at startup. Each stands for a crash. */
 const FILES_MAX = 100;
@@ -62,11 +65,15 @@ export class CrashSuspects {
     try {
       rmSync(join(this.#folder, id), { force: true });
     } catch {
-      // The leftover file counts as one crash at the next start, and a pause takes two.
+      // Ignore the error. The leftover marker file counts as one crash at the next start, and an
+      // invocation is paused only after two.
     }
   }
 
-  /** Returns true if a suspect's attempt should wait until the invoker holds less memory. */
+  /**
+   * Returns true if the invocation is suspected of a crash, and should wait until the invoker holds
+   * less memory.
+   */
   shouldWait(id: InvocationId, heldBytes: number): boolean {
     const suspect = this.#suspects.get(id);
     if (suspect === undefined || heldBytes < SUSPECT_BYTES_MIN) return false;
@@ -74,8 +81,8 @@ export class CrashSuspects {
   }
 
   /**
-   * Returns the number of crashes if it has reached the maximum, and resets it so that a resume
-   * starts afresh.
+   * Returns the invocation's crash count if it has reached the maximum, else undefined. In the
+   * first case, resets the count so that a resume starts afresh.
    */
   takeGuilty(id: InvocationId): number | undefined {
     const ends = this.#suspects.get(id)?.ends ?? 0;

@@ -1,7 +1,7 @@
 /**
  * Remembers which futures a handler has raced against others, such as a timeout. The journal does
- * not record that, and a signed link needs it to distinguish "no longer awaited" from "not awaited
- * yet".
+ * not record races. A signed link (a URL that completes a future) needs them to distinguish "no
+ * longer awaited" from "not awaited yet".
  */
 import {
   CANCEL_SIGNAL,
@@ -13,7 +13,10 @@ import {
 /** Maximum of remembered completion ids, and likewise of signal ids. The newest are kept. */
 const IDS_MAX = 256;
 
-/** Adds the awaited future to the earlier races, if it is a race in which a link may take part. */
+/**
+ * Adds the ids of the awaited future to those of earlier races, if it awaits several things and a
+ * signed link could complete one of them.
+ */
 export function withRace(
   earlier: Future | undefined,
   awaited: Future | undefined,
@@ -23,7 +26,8 @@ export function withRace(
   const flat = flattenFuture(awaited);
   const signals = flat.signals.filter((signal) => signal !== CANCEL_SIGNAL);
   if (flat.completions.length + signals.length + flat.namedSignals.length < 2) return earlier;
-  // A completion may belong to a promise, but links complete promises only for a workflow's run.
+  // Remember completion ids only for a workflow run, since signed links complete promises only
+  // there.
   const completions = handlerType === "workflow" ? flat.completions : [];
   if (completions.length + signals.length === 0) return earlier;
   const merge = (before: readonly number[] = [], added: readonly number[]) =>
@@ -37,7 +41,8 @@ export function withRace(
 }
 
 /**
- * Returns the earlier races without the ids that a suspension awaits, or undefined if none remain.
+ * Returns the ids that the handler raced earlier and no longer awaits when it suspends, or
+ * undefined if there are none.
  */
 export function withoutAwaited(earlier: Future | undefined, awaited: Future): Future | undefined {
   if (earlier === undefined) return undefined;

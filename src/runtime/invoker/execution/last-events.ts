@@ -23,8 +23,8 @@ export function exhaustedEvent(
 }
 
 /**
- * Tells the limits that a final attempt never started. It precedes the closing event, which cannot
- * carry that.
+ * Returns the event that notifies flow control that the last attempt never started, so that it is
+ * not charged. It precedes the pause or fail event, which has no field for that.
  */
 export function refundEvent(cause: AttemptFailure): AttemptEvent {
   return { kind: "fail-attempt", cause, limits: { freesSlots: false, neverStarted: true } };
@@ -53,7 +53,10 @@ export function attemptResultOf(outcome: FinalOutcome): AttemptResult {
   return outcome.kind === "suspended" ? "suspended" : "failed";
 }
 
-/** Returns undefined unless the attempt has failed. */
+/**
+ * Returns `pause` or `kill` for an attempt that failed without a retry, and undefined for any other
+ * outcome.
+ */
 export function failureActionOf({ kind }: FinalOutcome): FailureAction | undefined {
   if (kind === "paused") return "pause";
   return kind === "failed-for-good" ? "kill" : undefined;

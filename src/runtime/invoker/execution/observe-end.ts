@@ -2,7 +2,10 @@ import type { ActiveInvocation } from "../active-invocation.ts";
 import type { AttemptResult, FailureAction } from "../invoker-observer.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
 
-/** Reports the end of an attempt to its trace, its release and the node's metrics. */
+/**
+ * Reports the end of an attempt to its trace, to the node's metrics, and to any gradual release
+ * that counts it.
+ */
 export function observeEnd(
   { observer, clock }: InvokerOptions,
   active: ActiveInvocation,

@@ -44,7 +44,8 @@ export interface TrialInfo extends SideAssignment {
   /** For a batch, the number of result items that each call gets. */
   readonly parts?: readonly number[] | undefined;
   /**
-   * The invocation that holds up other calls meanwhile: this one, or a caller that waits for it.
+   * The invocation that blocks other calls while this attempt runs, by holding a key or a
+   * singleton: this invocation, or a caller that waits for it.
    */
   readonly blocker?: ReleaseBlocker | undefined;
 }
@@ -58,8 +59,8 @@ export interface TrialFailure {
 /** Tracks one attempt for a gradual release. Its methods are cheap and do not throw. */
 export interface Trial {
   /**
-   * Restarts the timing once the request has a connection. The side with fewer calls waits for
-   * connections more often, which must not count against it.
+   * Restarts the attempt's latency measurement once the request has a connection. The deployment
+   * with less traffic waits for connections more often, which must not count against it.
    */
   timeFromNow(): void;
   note(events: readonly AttemptEvent[]): void;
@@ -84,13 +85,16 @@ export interface ReleaseAssignment {
   /** The deployment that runs the attempt, unless the invocation is pinned. */
   readonly deploymentId: DeploymentId;
   /**
-   * The side for the calls that the attempt makes. Undefined if the release does not count the
-   * attempt.
+   * The side of the release (old or new) that the attempt's own calls inherit. Undefined if the
+   * release does not count the attempt.
    */
   readonly side?: ReleaseSide;
 }
 
-/** Chooses the side of an attempt, and begins its trial. */
+/**
+ * Chooses the old or the new deployment of a gradual release for an attempt, and starts tracking
+ * the attempt's outcome.
+ */
 export function assignReleaseSide(
   active: TrialInvocation,
   input: AttemptInput,
@@ -105,12 +109,13 @@ export function assignReleaseSide(
     ? inheritSide(split, given)
     : drawSide(split, active.invocationId, target, runningAtMs);
   const { step, group } = placement;
-  // Keep the earlier deployment: this node may have made the first attempt before it learned of a
-  // new share.
+  // Keep the previous attempt's deployment: this node may have chosen it before it learned of a new
+  // traffic percentage.
   const { lastDeploymentId: lastId } = active;
   const deploymentId =
     lastId === oldId || lastId === release.deploymentId ? lastId : placement.deploymentId;
-  // Only calls that the draw has placed are a fair sample.
+  // Count only attempts that run on the deployment that the traffic split drew for them. Others
+  // would bias the comparison.
   if (step < 0 || (pinnedDeploymentId ?? deploymentId) !== placement.deploymentId)
     return { deploymentId };
   const handler = `${target.service}/${target.handler}`;
@@ -146,8 +151,8 @@ function givenSideOf({ invokedBy }: AttemptInput): ReleaseSide | undefined {
 }
 
 /**
- * Returns what an invocation blocks while it runs. A `replace` singleton blocks nothing, since the
- * next call ends it.
+ * Returns whether a running invocation holds a singleton or a key, which blocks other calls. A
+ * `replace` singleton blocks nothing, since the next call ends it.
  */
 function blockedBy({ group, target }: AttemptInput): ReleaseBlocker["blocks"] | undefined {
   if (group?.mode === "replace") return undefined;

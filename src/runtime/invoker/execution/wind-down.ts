@@ -6,9 +6,11 @@ import type { InvokerOptions } from "../invoker-options.ts";
 const POLL_INTERVAL_MS = 10;
 
 /**
- * Asks handlers to suspend before a shutdown, and resolves when they have or the timeout expires. A
- * handler that only waits loses no work, so it is asked only if it is under a rate or budget: the
- * next leader would charge its attempt as a retry, whereas resuming is free.
+ * Asks handlers to suspend before a shutdown, and resolves when they have or the timeout expires.
+ *
+ * An idle handler loses no work, so it is asked only if a rate limit or budget counts its attempts.
+ * The next leader would charge an interrupted attempt as a retry, whereas resuming from a
+ * suspension is free.
  */
 export async function windDown(
   invocations: readonly ActiveInvocation[],

@@ -1,6 +1,7 @@
 /**
- * Flow control in the invoker: it requests a grant from an invocation's limits before each retry,
- * and reports starts and rejections to them.
+ * Flow control in the invoker. Before each retry, it requests admission (a grant) from the
+ * invocation's limits. It also reports to them when an attempt starts, or fails with a back-off
+ * error such as a 429.
  */
 import type { Random } from "#base/random";
 import type {
@@ -14,47 +15,61 @@ import { type Deadline, type Deadlines, NOT_SCHEDULED } from "../deadlines.ts";
 import { findRetryAfter } from "../retries/retry-after.ts";
 
 /**
- * Poll interval. A start is reported this long after the deployment responds, when its step is
- * running.
+ * Interval of the poll that reports an attempt's start to its limits. The report follows the
+ * deployment's response by this long, so that the handler's step is running.
  */
 const POLL_INTERVAL_MS = 50;
 /**
- * Polls after which a start counts without a response. Lambda and some proxies respond only when
- * the handler has finished.
+ * Polls after which an attempt is reported as started even without a response. Lambda and some
+ * proxies respond only when the handler has finished.
  */
 const SILENT_POLLS_MAX = 100;
-/** An invocation that backs off at least this long frees its slots in its limits. */
+/**
+ * An invocation that backs off at least this long frees its slots in concurrency limits meanwhile.
+ */
 export const FREES_SLOTS_MS = 2_000;
-/** The longest time for which a delay in an error message can close a limit. */
+/**
+ * The longest time for which a `Retry-After` in a handler's error message can stop a limit from
+ * admitting calls.
+ */
 const RETRY_AFTER_MS_MAX = 3_600_000;
 /**
- * Consecutive rejections beyond this are ordinary failures, since the error may concern only this
- * call.
+ * After this many consecutive back-off errors (such as 429), further ones count as ordinary
+ * failures, since the error may concern only this call.
  */
 const REJECTIONS_MAX = 20;
 /**
- * SDKs request 50 ms by default once a step has any retry option, such as `maxRetryAttempts`. So a
- * delay below this value says nothing about the provider, and the limit chooses the delay.
+ * The shortest retry delay from an SDK that a limit uses as its backoff. Below it, the limit
+ * chooses the delay, since SDKs request 50 ms by default once a step has any retry option.
  */
 const REQUESTED_MS_MIN = 1_000;
 
 /**
- * The invoker's flow control state for one invocation: its pending request for a grant, the start
- * that it still has to report, and its rejections.
+ * The invoker's flow control state for one invocation: its pending request for admission, the
+ * attempt start that it still has to report to its limits, and its count of back-off errors.
  */
 export class InvocationLimits implements Deadline {
   readonly #active: ActiveInvocation;
   readonly #deadlines: Deadlines;
   #backOffOn: readonly string[] = [];
   #askNumber: number | undefined;
-  /** Index of the last grant whose start is not reported yet. */
+  /**
+   * Index of the latest grant (admission by the limits) whose attempt is not yet reported as
+   * started.
+   */
   #owedIndex: number | undefined;
-  /** `#owedIndex` at the previous poll, if the deployment had responded by then. */
+  /**
+   * The value of `#owedIndex` at the previous poll. Set only if the deployment had responded by
+   * then.
+   */
   #seenIndex: number | undefined;
   #silentPolls = 0;
-  /** The rejections in the current series of failed attempts. */
+  /** Counts the back-off errors (such as 429) in the current series of failed attempts. */
   #rejections: { readonly sinceMs: number | undefined; count: number } | undefined;
-  /** Time of the last grant, if a rate or budget counts it. */
+  /**
+   * The time at which the limits last admitted the invocation. Set only if a rate limit or budget
+   * counts that.
+   */
   grantedAtMs: number | undefined;
 
   // Fields of `Deadline`, written by `Deadlines`.
@@ -77,8 +92,8 @@ export class InvocationLimits implements Deadline {
   }
 
   /**
-   * Requests a grant for a retry. A random number distinguishes the response from one to an earlier
-   * leader's request.
+   * Asks the limits to admit a retry. The request has a random number, so that a response to an
+   * earlier leader's request is not mistaken for its response.
    */
   ask(random: Random): void {
     this.#askNumber = random.nextBelow(2 ** 30);
@@ -92,7 +107,8 @@ export class InvocationLimits implements Deadline {
     this.#askNumber = undefined;
     this.#backOffOn = backOffOn;
     this.grantedAtMs = owesReport ? atMs : undefined;
-    // A permit that arrives between two attempts is charged again before the retry.
+    // Report no start for a permit that arrives between two attempts, since the limits charge it
+    // again before the retry.
     const { phase } = this.#active;
     if (!owesReport || (!isAnswer && (phase === "recording" || phase === "backing-off")))
       return isAnswer;
@@ -114,7 +130,10 @@ export class InvocationLimits implements Deadline {
     if (upTo !== undefined) this.#active.report([{ kind: "started", upTo }]);
   }
 
-  /** Stops polling when an attempt ends. The attempt's last event reports its start. */
+  /**
+   * Stops polling when an attempt ends. If the attempt's start is still unreported, its last event
+   * reports that to the limits.
+   */
   endAttempt(): void {
     this.#deadlines.cancel(this);
     this.#owedIndex = undefined;
@@ -123,7 +142,7 @@ export class InvocationLimits implements Deadline {
   }
 
   /**
-   * Returns a rejection, with its delay, if an error message says that a service that the handler
+   * Returns a back-off error with its delay, if the message says that a service that the handler
    * calls is overloaded.
    * @param requestedMs the retry delay that the SDK requested
    */
@@ -136,8 +155,8 @@ export class InvocationLimits implements Deadline {
   }
 
   /**
-   * Marks steps that failed with a rejection. The SDK records a step's last failure as its result,
-   * so no attempt fails in that case.
+   * Marks the `ctx.run` results that are back-off errors (such as 429), so that the limits see
+   * them. The SDK records a step's last failure as its result, without failing the attempt.
    */
   markRejectedSteps(events: AttemptEvent[], nowMs: number): void {
     for (const [index, event] of events.entries()) {
@@ -147,7 +166,10 @@ export class InvocationLimits implements Deadline {
     }
   }
 
-  /** Counts a rejection. Returns false if there were too many in a row for it to close a limit. */
+  /**
+   * Counts a back-off error. Returns false after too many in a row, in which case the error must
+   * not make the limit back off.
+   */
   countRejection(): boolean {
     const sinceMs = this.#active.failingSinceMs;
     if (this.#rejections === undefined || this.#rejections.sinceMs !== sinceMs) {
@@ -157,7 +179,7 @@ export class InvocationLimits implements Deadline {
   }
 }
 
-/** Builds the note that informs an invocation's limits of a failed attempt. */
+/** Builds the report of a failed attempt for the invocation's flow control limits. */
 export function failureNoteOf(
   { neverStarted }: Pick<AttemptFailureReport, "neverStarted">,
   waitMs: number,

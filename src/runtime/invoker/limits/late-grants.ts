@@ -1,15 +1,18 @@
 /**
- * A leader that was frozen or disconnected may have a successor, which has counted all its grants
- * as started. So a leader confirms that it still leads before it uses a grant that is not fresh.
+ * A leader that was frozen or disconnected may have a successor, which has counted all calls that
+ * flow control admitted as started. So a leader confirms that it still leads before it acts on an
+ * old admission (a grant).
  */
 import type { ActiveInvocation } from "../active-invocation.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
 
-/** No successor is elected within this time. */
+/**
+ * A grant younger than this needs no leadership check, since no new leader is elected so quickly.
+ */
 const FRESH_MS = 200;
 /**
- * A slow confirmation may have spanned a freeze, so it is repeated. On a slow network all are slow,
- * so there is a maximum.
+ * Maximum of slow leadership checks. A slow check is repeated, since the process may have been
+ * frozen meanwhile, but on a slow network every check is slow.
  */
 const LATE_ANSWERS_MAX = 3;
 const RETRY_MS = 50;
@@ -26,7 +29,10 @@ export function confirmGrant(active: ActiveInvocation, timing: Timing): Promise<
   return confirmLead(active, timing);
 }
 
-/** Withholds a late permit from the running handler until the leadership is confirmed. */
+/**
+ * If a flow control permit was granted too long ago, withholds it from the running handler until
+ * this node has confirmed that it still leads.
+ */
 export function holdLatePermit(active: ActiveInvocation, timing: Timing): void {
   const { stream } = active;
   if (stream === undefined || active.heldStream === stream) return;

@@ -17,8 +17,8 @@ export class LimitPreemption implements Deadline {
   readonly #deadlines: Deadlines;
   readonly #silent: IntrusiveQueue<AttemptStream>;
   /**
-   * Invocations under a limit, until a poll finds their attempt over. The value is how long each
-   * had been idle when its partition was last queried about it.
+   * Invocations that hold a slot in a limit. A poll removes those whose attempt is over. The value
+   * is the idle time at which the partition was last asked whether to preempt the invocation.
    */
   readonly #holders = new Map<ActiveInvocation, number>();
   /** Partitions with a query in flight. */
@@ -85,8 +85,8 @@ export class LimitPreemption implements Deadline {
 }
 
 /**
- * Returns true if a holder is due for another query. Each holder backs off individually, since new
- * holders keep the polls frequent.
+ * Returns true if it is time to query the partition again about preempting an idle slot holder.
+ * Each holder backs off individually, since new holders keep the polls frequent.
  */
 function isDue(silentMs: number, idleAtQueryMs: number): boolean {
   const pauseMs = Math.min(idleAtQueryMs / 2, POLL_MS_MAX - PREEMPT_WAIT_MS_MIN);

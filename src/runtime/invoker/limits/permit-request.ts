@@ -27,7 +27,9 @@ const decoder = new TextDecoder();
 export interface ParsedPermitRequest {
   /** A malformed request has the kind `invalid`. Its problem quotes nothing from the request. */
   readonly request: PermitRequest;
-  /** The problem of a request whose response no handler awaits, to be reported to operators. */
+  /**
+   * The error to report to operators, if the request is invalid and no handler awaits the response.
+   */
   readonly unheard?: string;
 }
 
@@ -40,7 +42,8 @@ export function readPermitRequest(call: CallRequest, mode: PermitMode): ParsedPe
   const read = handler === "acquire" ? readAcquire : readRelease;
   const found = findCallProblem(call, mode) ?? read(membersOf(parameter));
   if (typeof found !== "string" && "kind" in found) return { request: found };
-  // A send cannot see a refusal, so it frees its permit's slot even if the rest is invalid.
+  // A one-way `release` gets no error response, so free the permit's slot even if the other fields
+  // are invalid.
   if (typeof found !== "string" && mode === "send") {
     const { permit, problem } = found;
     const unheard = `The slot is freed, but the permit keeps its cost: ${problem}`;
@@ -73,8 +76,8 @@ function readAcquire(members: Members | undefined): PermitRequest | string {
   if (components.length > LIMIT_COMPONENTS_MAX || components.includes("")) {
     return `"limit" must have 1 to ${LIMIT_COMPONENTS_MAX} parts, like openai/acme`;
   }
-  // Only the first part is validated. Later parts often hold user data, and are hashed as in
-  // `stet.limit`.
+  // Validate only the first part of the limit path. Later parts often hold user data, and are
+  // hashed as in `stet.limit`.
   const nameProblem = findScopeNameProblem(components[0] ?? "");
   if (nameProblem !== undefined) return `the first part of "limit" is wrong: ${nameProblem}`;
   const units = readUnits("cost", cost);

@@ -13,7 +13,10 @@ export const WORK_STATES = ["ready", "running", "awaiting", "backing-off"] as co
 export type WorkState = (typeof WORK_STATES)[number];
 export type WorkCounts = Record<WorkState, number>;
 
-/** Parked and stored invocations, which are counted without visiting each. */
+/**
+ * The waiting invocations that have no object in memory: those in compact rows, and those only in a
+ * partition's store. They are counted in bulk.
+ */
 interface CountedInvocations {
   readonly parked: Pick<ParkedInvocations, "counts">;
   readonly stored: Pick<StoredQueues, "all">;
@@ -71,9 +74,9 @@ function stateOf({ phase, limits, stream }: ActiveInvocation): WorkState | undef
 }
 
 /**
- * Returns the deployments that will get a handler's unattempted calls, each with its share. A
- * gradual release is estimated by its percentage, since computing the side of a million waiting
- * calls would block the node for seconds.
+ * Returns the deployments that will get a handler's calls that have not started yet, each with its
+ * share. During a gradual release, the shares are estimated from its percentage, since assigning a
+ * million waiting calls would block the node for seconds.
  */
 function partsOf(
   schema: SchemaView,

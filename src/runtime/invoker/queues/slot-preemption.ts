@@ -8,11 +8,14 @@ import type { SlotQuota } from "./slot-quota.ts";
 const RESERVE_SHARE = 8;
 /** Poll interval while slots are scarce. A suspension takes a few milliseconds. */
 const POLL_INTERVAL_MS = 50;
-/** Polls for which streams may queue without preemption while a connection is being opened. */
+/**
+ * While a connection is being opened, streams may queue for this many polls before idle handlers
+ * are preempted.
+ */
 const CONNECTING_POLLS_MAX = 4;
 /**
- * Polls for which streams may queue while connections have free slots, and the deployment is just
- * slow.
+ * While connections have free slots, streams may queue for this many polls before idle handlers are
+ * preempted. The deployment is just slow then.
  */
 const FREE_SLOTS_POLLS_MAX = 40;
 /** Polls for which streams must have queued before handlers under a limit are preempted. */
@@ -21,7 +24,10 @@ const LIMITED_POLLS_MIN = 100;
 export const PREEMPT_WAIT_MS_MIN = 100;
 /** Idle time after which a handler counts as waiting, even if it does not report that. */
 const SILENCE_MS_MIN = 2000;
-/** Time after which a handler that was asked to suspend is no longer expected to. */
+/**
+ * If a handler has not suspended this long after it was asked to, preemption no longer counts on
+ * its slot.
+ */
 const ANSWER_MS_MAX = 1000;
 
 /** Whether a handler that is not in a step appears to do nothing but wait. */

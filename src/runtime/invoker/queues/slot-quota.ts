@@ -10,7 +10,8 @@ export interface SlotWaiter extends IntrusiveQueueItem<SlotWaiter> {
 
 /**
  * A service may take another slot while it holds fewer than this multiple of the free slots. That
- * leaves a 64th of the slots to other services. Small limits are used to the last slot.
+ * leaves a 64th of all slots to other services. If there are only a few slots, one service can take
+ * them all.
  */
 const FREE_SLOT_MULTIPLE = 63;
 
@@ -19,7 +20,7 @@ interface Share {
   readonly service: string;
   usedCount: number;
   waitingCount: number;
-  /** True while the service is in `#turns`. */
+  /** True while the service is in the round-robin queue `#turns`. */
   hasTurn: boolean;
   /** One queue per partition with waiting invocations, in round-robin order. */
   readonly lines: IntrusiveQueue<SlotWaiter>[];

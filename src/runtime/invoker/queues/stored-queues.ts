@@ -5,18 +5,24 @@ export type InvocationDestination = Pick<InvocationHandover, "target" | "pinnedI
 
 /** The invocations of one handler and pinned deployment that stay in a partition's store. */
 export interface StoredQueue extends InvocationDestination {
-  /** Number of invocations. It includes those that ended in the store, until the next pass ends. */
+  /**
+   * Number of invocations that wait in the store. Those that have ended there still count until the
+   * next scan of the store ends.
+   */
   count: number;
-  /** Invocations that were left in the store since the current pass began. */
+  /** Invocations that were left in the store since the current scan of the store began. */
   leftInPass: number;
-  /** Passes that must complete, even without free capacity, before `count` is correct again. */
+  /**
+   * Scans of the store that must complete, even if the invoker is full, before `count` is correct
+   * again.
+   */
   passesToRecount: number;
 }
 
 /**
  * Bounds the memory for invocations that wait for a slot or for an unreachable deployment. Beyond
- * the bound, the invoker only counts them. Their partition has them stored as running, and its
- * leader hands them over again in passes over that table.
+ * the bound, the invoker only counts them. They remain in their partition's store as running, and
+ * the leader scans that table repeatedly to hand them over again.
  */
 export class StoredQueues {
   readonly #waitingMax: number;
@@ -43,10 +49,11 @@ export class StoredQueues {
   keeps(host: InvokerHost, handover: InvocationHandover): boolean {
     const queue = this.#hosts.get(host)?.get(keyOf(handover));
     const isCounted = queue !== undefined && handover.isFromPass === true;
-    // New invocations get only half of the capacity, or they would starve the stored ones.
+    // While others wait in the store, new invocations get only half of the capacity, or they would
+    // starve those others.
     const capacity = queue === undefined || isCounted ? this.#waitingMax : this.#waitingMax / 2;
-    // Always accept these: only an attempt frees a limit's slots, for which other services may
-    // wait.
+    // Always accept an invocation under a flow control limit. Only an attempt frees its slot in the
+    // limit, for which other services may wait.
     const isLimited = handover.grant !== undefined || handover.mustAsk === true;
     if (isLimited || this.#countWaiting(handover) < capacity) {
       if (isCounted && queue.count > 0) queue.count--;
@@ -59,13 +66,17 @@ export class StoredQueues {
   }
 
   /**
-   * Requests a recount of all queues. That takes two passes, since the current one is partly done.
+   * Requests a recount of all queues. That takes two scans of the store, since the current scan is
+   * partly done.
    */
   recount(): void {
     for (const queue of this.all()) queue.passesToRecount = 2;
   }
 
-  /** Whether a pass should continue, because the invoker has capacity or needs a recount. */
+  /**
+   * Whether the scan for stored invocations should continue, because the invoker has capacity or
+   * needs a recount.
+   */
   wantsMore(host: InvokerHost): boolean {
     const wants = (queue: StoredQueue) =>
       queue.passesToRecount > 0 || this.#countWaiting(queue) < this.#waitingMax;
@@ -77,9 +88,9 @@ export class StoredQueues {
   }
 
   /**
-   * Notes that each invocation that was stored at `beginPass` has been handed over again.
-   *
-   * @returns true if another pass is needed
+   * Ends a scan of the store. Each invocation that was stored at `beginPass` has been handed over
+   * again.
+   * @returns true if another scan is needed
    */
   endPass(host: InvokerHost): boolean {
     const queues = this.#hosts.get(host);

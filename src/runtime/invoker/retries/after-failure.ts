@@ -25,8 +25,8 @@ export function decideAfterFailure(
   active.lastFailure = cause;
   if (!active.isFailing) active.failingSinceMs = active.lastStartAtMs;
   active.isFailing = true;
-  // If a limit backs off, it decides when to retry, and the retry policy does not count the
-  // attempt.
+  // After a back-off error (such as 429), the invocation's limit decides when to retry, and the
+  // retry policy does not count the attempt.
   const found = active.limits?.findRejection(
     cause.failure.message,
     clock.nowMs(),
@@ -44,7 +44,8 @@ export function decideAfterFailure(
     },
     random,
   );
-  // A rejection that no longer closes the limit still sets the minimum delay for this call.
+  // A back-off error sets the minimum delay for this call, even if there were too many for the
+  // limit to back off.
   const decision =
     planned.kind === "retry"
       ? { ...planned, delayMs: Math.max(planned.delayMs, found?.delayMs ?? 0) }

@@ -10,7 +10,7 @@ import {
 export interface LoggedFailure {
   readonly invocationId: InvocationId;
   readonly deploymentId: DeploymentId | undefined;
-  /** Number of the attempt since the handover, from 1. */
+  /** Number of the attempt since the invoker received the invocation, from 1. */
   readonly attempt: number;
   readonly traceParent?: string | undefined;
   readonly cause: AttemptFailure;
@@ -34,9 +34,15 @@ interface Group {
 
 /** Length of the period over which failures are summarised. */
 const PERIOD_MS = 10_000;
-/** Failures of a group that are logged in full, in one period; further ones are counted. */
+/**
+ * Failures per deployment and error code that are logged in full in one period. Further ones are
+ * only counted.
+ */
 const LINES_PER_PERIOD_MAX = 5;
-/** Maximum of groups per period. Further failures share the group `OTHER`. */
+/**
+ * Maximum of combinations of deployment and error code per period. Further failures are counted
+ * together as `OTHER`.
+ */
 const GROUPS_MAX = 256;
 const OTHER = "other";
 

@@ -13,7 +13,10 @@ import { ParkedInvocations, type RetryState } from "./parked-invocations.ts";
 import { LATE_MS_MAX } from "./retry-backlog.ts";
 import { decideRetry } from "./retry-policy.ts";
 
-/** Below this many waiting invocations, each sends its own retries, which costs little. */
+/**
+ * An outage with fewer waiting invocations than this gets no special handling: each sends its own
+ * retries, which costs little.
+ */
 const LARGE_OUTAGE_MIN = 100;
 /** Time for which one failure also counts for the retries of other invocations. */
 const SHARED_MS = 2_000;
@@ -23,7 +26,10 @@ const PROBE_MS = 100;
 const GATEWAY_DOWN_MS = 5_000;
 /** Gateway errors further apart than this, more than usual retries, belong to different outages. */
 const GATEWAY_GAP_MS = 120_000;
-/** Maximum of invocations of one deployment that were started early and have no response yet. */
+/**
+ * When a deployment recovers, at most this many retries that were started ahead of time may be
+ * without a response.
+ */
 const STARTED_MAX = 128;
 
 interface Outage {
@@ -107,13 +113,15 @@ export class Outages {
     const { options, deadlines, invocations, unparkedMax } = this.#parts;
     const waiting = this.#outages.get(active.lastDeploymentId)?.waiting;
     if (waiting === undefined || active.line !== waiting || waiting.count <= unparkedMax) return;
-    // A row does not count reports; the invocation is offered again when they are applied.
+    // Do not park yet: a parked row cannot track unapplied reports. This method is called again
+    // when they are applied.
     if (options.countsAppliedReports === true && active.unappliedReports > 0) return;
     this.parked.park(active, Math.max(0, active.dueMs - options.clock.monotonicMs()));
     waiting.remove(active);
     deadlines.cancel(active);
     invocations.delete(active.invocationId);
-    // The row replaces this object, which a deadline that is already due must not start.
+    // The parked row replaces this object. End the object, so that a timer that is already due
+    // cannot start it.
     active.end();
   }
 
@@ -121,7 +129,8 @@ export class Outages {
   parkedFor({ target: { service, handler }, pinnedId }: InvocationDestination): number {
     if (this.parked.size === 0) return 0;
     const schema = this.#parts.options.schema();
-    // In a gradual release, an unpinned invocation may go to the healthy side.
+    // During a gradual release, an unpinned invocation may go to the other deployment, which is
+    // healthy.
     if (pinnedId === undefined && schema.splitOf?.(service, handler) !== undefined) return 0;
     return this.parked.countOf(pinnedId ?? latestDeploymentOf(schema, service, handler), service);
   }
@@ -201,8 +210,8 @@ export class Outages {
     if (active.attemptCount === 1 && this.#gatewayErrors.has(active.lastDeploymentId)) {
       return undefined;
     }
-    // The probe's response head is enough, since its handler may work long before its first
-    // message.
+    // A response head to the probe proves that the deployment is back. Its handler may work long
+    // before its first message.
     if (outage.probe?.stream?.hasHead === true) this.noteReached(outage.probe);
     if (outage.reachedAtMs >= outage.failedAtMs) return undefined;
     const nowMs = clock.monotonicMs();
@@ -220,7 +229,8 @@ export class Outages {
     const failed = { budgetUsed: active.budgetUsed, requestedDelayMs: undefined, attemptCount };
     const decision = decideRetry(active.retryPolicy, failed, random);
     if (decision.kind === "exhausted") return undefined;
-    // This retry must be sent, since only a recorded failure frees slots in a limit.
+    // Send this retry: the invocation must free its concurrency slots for the long backoff, and
+    // only a recorded failure does that.
     if (active.keepsLimitSlots && decision.delayMs >= FREES_SLOTS_MS) return undefined;
     active.attemptCount = attemptCount;
     active.budgetUsed++;
@@ -287,7 +297,8 @@ export class Outages {
     this.#started.set(active, outage);
     outage.startedCount++;
     if (!isDue) {
-      // An early attempt is an extra one, so the policy's retries keep their times.
+      // An attempt ahead of its due time is an extra one. It uses no retry budget and does not
+      // shift the scheduled retries.
       active.skippedRetryAtMs = active.nextRetryAtMs;
       active.budgetUsed--;
       active.failuresSinceEntry--;

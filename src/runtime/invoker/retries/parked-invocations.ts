@@ -14,7 +14,10 @@ import { InvocationLimits } from "../limits/invocation-limits.ts";
 import { FLOAT_COLUMNS, INTEGER_COLUMNS, type ParkedRow, ParkedRows } from "./parked-rows.ts";
 import { RetryBacklog } from "./retry-backlog.ts";
 
-/** Maximum of cached `Kind`s per backlog. Beyond it, the cache is cleared. */
+/**
+ * Maximum of cached `Kind` objects (fields that parked invocations share) per service and
+ * deployment. Beyond it, the cache is cleared.
+ */
 const KINDS_MAX = 1_024;
 
 /** The fields that change when a retry is counted as failed. */
@@ -49,7 +52,8 @@ interface Kind {
 }
 
 /**
- * The object value of a row. Invocations of one `Kind` without key and scope share one instance.
+ * The non-numeric fields of a parked invocation. Invocations of one `Kind` without key and scope
+ * share one instance.
  */
 interface RowValue {
   readonly kind: Kind;
@@ -139,7 +143,7 @@ export class ParkedInvocations {
     const [first] = services ?? [];
     if (first === undefined) return undefined;
     const [name, service] = first;
-    // Services take turns.
+    // Move the service to the end of the map, so that services are served round-robin.
     services?.delete(name);
     services?.set(name, service);
     const { firstDue } = service.backlog;
@@ -209,7 +213,8 @@ export class ParkedInvocations {
     const active = new ActiveInvocation(this.#parts.driver, kind.host, handover);
     const { partitionId: _, service: __, ...retries } = this.#retriesAt(row);
     Object.assign(active, retries);
-    // The next attempt reads the rest of the owner again.
+    // Restore only the scope whose key encrypts the invocation's contents. The next attempt reads
+    // the other fields of `owner` from the store.
     if (ownerScope !== scope) active.owner = { scope: ownerScope };
     active.phase = "backing-off";
     active.isFailing = true;

@@ -10,7 +10,9 @@ export type ParkedRow = number;
 const NONE = -1;
 
 const ID_WORDS = INVOCATION_ID_BYTES / 4;
-/** Columns of a row's 32-bit integers, which follow the words of its id. */
+/**
+ * Offsets of the 32-bit integer columns in a row. The invocation id fills the offsets before them.
+ */
 export const INTEGER_COLUMNS = { attemptCount: 6, budgetUsed: 7, failuresSinceEntry: 8 } as const;
 const BEFORE = 9;
 const BEHIND = 10;

@@ -3,13 +3,19 @@ import type { ActiveInvocation } from "../active-invocation.ts";
 import { type Deadline, type Deadlines, NOT_SCHEDULED } from "../deadlines.ts";
 import type { ParkedRow, ParkedRows } from "./parked-rows.ts";
 
-/** Retry times are rounded up to share timers, by at most a 16th of the delay and at most this. */
+/**
+ * Maximum by which a retry is delayed so that retries can share a timer. The extra delay is also at
+ * most a 16th of the backoff.
+ */
 export const LATE_MS_MAX = 64;
-/** Maximum of started retries that the deployment has not taken yet (see `isTaken`). */
+/** Maximum of started retries that the deployment may not have received yet (see `isTaken`). */
 const UNTAKEN_MAX = 512;
-/** Interval between two checks of which retries the deployment has taken. */
+/** Interval between two checks of which retries the deployment has received. */
 const CHECK_INTERVAL_MS = 50;
-/** A request counts as taken after this time, since some deployments respond only at the end. */
+/**
+ * A request without a response counts as received after this time, since some deployments respond
+ * only when the handler ends.
+ */
 const TAKEN_MS = 250;
 /** Maximum of retries without a response. More would only slow a deployment that is behind. */
 const UNANSWERED_MAX = 1_024;
@@ -48,7 +54,10 @@ export class RetryBacklog implements Deadline {
   readonly #batches = new Map<number, Batch>();
   readonly #due: ParkedRow;
   #unanswered: ActiveInvocation[] = [];
-  /** The length that `#unanswered` may reach before it is checked again. */
+  /**
+   * The number of retries without a response at which `#unanswered` must be checked again, before
+   * more retries start.
+   */
   #capacity = UNTAKEN_MAX;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
   /** Number of rows. The owner maintains it, and closes the backlog when it reaches 0. */
@@ -87,7 +96,7 @@ export class RetryBacklog implements Deadline {
     return this.#parts.rows.firstOf(this.#due);
   }
 
-  /** A row whose retry is not due yet. */
+  /** Returns a parked invocation whose retry is not due yet, if there is one. */
   get firstEarly(): ParkedRow | undefined {
     for (const [dueMs, batch] of this.#batches) {
       const row = this.#parts.rows.firstOf(batch.list);

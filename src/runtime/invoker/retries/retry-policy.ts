@@ -29,11 +29,12 @@ export type RetryDecision =
   | { readonly kind: "exhausted"; readonly onMaxAttempts: "pause" | "kill" };
 
 /**
- * Decides what follows a failed attempt.
+ * Decides what follows a failed attempt. The counts begin when the invoker receives the invocation.
  *
- * @param budgetUsed     failed attempts since the handover that used budget, without this one
- * @param requestedDelayMs delay that the deployment asked for; such a retry uses no budget
- * @param attemptCount   attempts since the handover, with this one
+ * @param budgetUsed earlier failed attempts that count against the retry policy
+ * @param requestedDelayMs delay that the deployment requested; such a retry does not count against
+ *   the policy
+ * @param attemptCount all attempts, including this one
  */
 export function decideRetry(
   policy: RetryPolicy,

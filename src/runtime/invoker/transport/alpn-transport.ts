@@ -84,7 +84,10 @@ export class AlpnTransport implements Transport {
     return new TransportError("QUEUE_FULL", message, { retrySafe: true });
   }
 
-  /** Opens a request and watches for the one error that overturns the choice. */
+  /**
+   * Opens a request on the chosen transport. If it fails with ALPN_MISMATCH, the cached choice of
+   * protocol is dropped.
+   */
   #openChosen(chosen: Transport, request: OpenRequest, handlers: StreamHandlers): RequestStream {
     return chosen.open(request, {
       onHead: (status, headers) => handlers.onHead(status, headers),

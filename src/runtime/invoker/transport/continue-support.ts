@@ -22,7 +22,10 @@ const HANDLER_SERVER = /^(hypercorn|uvicorn|daphne|granian|jetty)/i;
 export class ContinueSupport {
   #hasWorked = false;
   #isBehindProxy = false;
-  /** In monotonic time; infinite until a request without the header has its response. */
+  /**
+   * The `Expect` header is omitted until this monotonic time. After an error, it is infinite until
+   * a request without the header gets a response.
+   */
   #pausedUntilMs = 0;
 
   mayExpect(nowMs: number): boolean {

@@ -50,7 +50,8 @@ export class DeferredStream implements RequestStream {
     const isFlowing = inner.write(this.#waiting);
     this.#waiting = [];
     if (this.#isEnded) inner.end();
-    // The inner stream reports the drain itself when it holds data back.
+    // Call `onDrain` only if the inner stream took all data without backpressure. Otherwise the
+    // inner stream calls it later.
     if (this.#needsDrain && isFlowing) this.#handlers.onDrain?.();
   }
 

@@ -15,7 +15,7 @@ import {
 export interface FetchedResponse {
   readonly status: number;
   readonly headers: ResponseHeaders;
-  /** Owned by the caller. */
+  /** The whole body. The caller may keep and modify it. */
   readonly body: Uint8Array;
 }
 

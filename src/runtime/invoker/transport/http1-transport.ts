@@ -202,7 +202,8 @@ class Http1Stream implements RequestStream {
     });
     request.on("error", (cause) => this.#onRequestError(cause));
     request.on("close", () => {
-      // A whole response that is paused outlives its connection, and ends when it has been read.
+      // A complete response may still be paused when its connection closes. That is no failure: it
+      // ends when it has been read.
       if (this.#response?.complete !== true) this.fail(lost(undefined));
     });
     request.on("socket", (socket) => {
@@ -225,7 +226,10 @@ class Http1Stream implements RequestStream {
     if (request.method === "POST") request.flushHeaders();
   }
 
-  /** Must be called before `start`, so that the caller never sees the refusal of the header. */
+  /**
+   * Calls `onReceived` on 100 Continue, and turns a 417 into a retryable error. Call it before
+   * `start`, so that the caller never sees the 417.
+   */
   awaitContinue(request: ClientRequest, onReceived: () => void): void {
     request.once("continue", () => {
       this.#isReceived = true;

@@ -189,7 +189,8 @@ class ResendableStream implements RequestStream, StreamHandlers {
     if (this.#isReadingPaused) inner.pauseReading();
     const isFlowing = inner.write(this.#kept ?? []);
     if (this.#isEnded) inner.end();
-    // The inner stream reports the drain itself when it holds data back.
+    // Call `onDrain` only if the inner stream took all data without backpressure. Otherwise the
+    // inner stream calls it later.
     if (this.#needsDrain && isFlowing) this.onDrain();
   }
 
@@ -210,7 +211,8 @@ class ResendableStream implements RequestStream, StreamHandlers {
       return;
     }
     this.#forget();
-    // During a pause no inner stream holds the data, so the request must fail.
+    // While the request waits to be resent, the dropped buffer was the only copy of its data, so
+    // the request must fail.
     if (this.#pause !== undefined) {
       const message = `Requests that wait to be sent again have more than ${KEPT_BYTES_MAX} bytes`;
       const error = new TransportError("SEND_QUEUE_FULL", message);

@@ -31,8 +31,8 @@ export interface TransportOptions extends TransportLimits {
   /** Time to wait for a PING's acknowledgement before the connection counts as lost. */
   readonly keepAliveTimeoutMs: number;
   /**
-   * Minimum interval between pings, or 0 for none. Two early pings are allowed, and again whenever
-   * the peer sends on a stream.
+   * Minimum interval between pings, or 0 for none. Two pings may come sooner, and that allowance is
+   * renewed whenever the peer sends on a stream.
    */
   readonly pingPauseMs: number;
   /** Idle time after which a connection is closed. */
@@ -64,7 +64,7 @@ const SECOND_MS = 1000;
 /** The defaults; a window or limit that is not stated by the protocol is our choice. */
 export const TRANSPORT_DEFAULTS: TransportOptions = {
   streamsPerConnectionMax: 128,
-  // With 128 streams each, these carry more attempts than a node runs by default.
+  // With 128 streams each, 256 connections carry more attempts than a node runs by default.
   connectionsMax: 256,
   queuedStreamsMax: 32_768,
   sendQueueBytesMax: 128 * MEBIBYTE,

@@ -116,7 +116,7 @@ export function describeCause(error: Error): string {
  * `RequestStream.reset`.
  */
 export interface StreamHandlers {
-  /** The map may be shared between responses. */
+  /** Delivers the status and headers. The `headers` object may be shared between responses. */
   onHead(status: number, headers: ResponseHeaders): void;
   /** `chunk` is a slice of the receive buffer: valid only during the call, copy it to keep it. */
   onData(chunk: Uint8Array): void;
@@ -170,7 +170,10 @@ export interface OpenRequest {
   readonly staticHeaders?: readonly (readonly [name: string, value: string])[];
   /** Fields of this request; lower-case names, values without line breaks. */
   readonly headers: readonly (readonly [name: string, value: string])[];
-  /** HTTP/1.1: a head that is too large or malformed still gets `onHead`, before `onError`. */
+  /**
+   * HTTP/1.1 only: if true, `onHead` is called before `onError` even for a response head that is
+   * too large or malformed.
+   */
   readonly takesBrokenHead?: boolean;
   /** HTTP/2 only: called when a request that waited for a connection, or for its ping, is sent. */
   readonly onDequeued?: () => void;

@@ -8,7 +8,7 @@ export interface CacheBudgets {
   readonly invocations: CacheBudget;
   /** Number of keyed instances. */
   readonly instances: CacheBudget;
-  /** Number of stream heads. */
+  /** Number of cached stream heads (the metadata rows of users' streams). */
   readonly streams: CacheBudget;
   /** Bytes of states, promises and inboxes. */
   readonly groups: CacheBudget;

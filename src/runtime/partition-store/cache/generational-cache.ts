@@ -80,7 +80,8 @@ export class GenerationalCache<V> {
    */
   trim(): boolean {
     if (this.#budget.turn() === this.#generation) return false;
-    // Advance by one generation only, so that the caller can keep its unwritten rows.
+    // Advance by one generation even if the budget is further ahead, so that the caller can touch
+    // its unwritten rows before they are evicted.
     this.#generation++;
     this.#old = this.#young;
     this.#young = new ChurningMap();

@@ -10,7 +10,11 @@ export interface InFlightLoad {
 export class SharedLoads {
   readonly #loads = new Map<string, { isOvertaken: boolean; done: Promise<void> }>();
 
-  /** @param read must cache its result, unless the load was overtaken; callers then miss again */
+  /**
+   * Runs `read`, or joins the read in flight for this name.
+   * @param read must cache its result unless `isOvertaken` marks it as stale; callers then get
+   *   another cache miss
+   */
   share(name: string, read: (load: InFlightLoad) => Promise<void>): Promise<void> {
     const present = this.#loads.get(name);
     if (present !== undefined && !present.isOvertaken) return present.done;

@@ -4,7 +4,7 @@ import { type CacheBudget, GenerationalCache } from "./generational-cache.ts";
 /** A unit that is cached and evicted whole: the known rows of an object, a queue, a journal. */
 export interface CachedUnit {
   readonly name: string;
-  /** Changed only by `grow`. */
+  /** The unit's size, as counted against the cache budget. Only `grow` changes it. */
   weight: number;
   /** True if the unit has changes for the next write. */
   isDirty: boolean;
@@ -67,7 +67,8 @@ export class WriteBehindCache<T extends CachedUnit> {
   /** Evicts units that were not used lately. Call it only between records. */
   trim(): void {
     if (!this.#cache.trim()) return;
-    // Touch the units that must stay, which keeps them cached for at least two more generations.
+    // Touch the units that are dirty, being written or being read. That keeps them cached for at
+    // least two more generations.
     for (const held of this.#writing) this.#keep(held);
     for (const held of this.#dirty) this.#keep(held);
     for (const held of this.#reading) this.#keep(held);
@@ -89,7 +90,7 @@ export class WriteBehindCache<T extends CachedUnit> {
     return this.#writing;
   }
 
-  /** Returns the units of the write that has just ended. */
+  /** Marks the write in flight as finished, and returns the cache units that it contained. */
   flushed(): readonly T[] {
     const written = this.#writing;
     this.#writing = [];

@@ -8,7 +8,8 @@ export const IMAGE_BLOCK_KINDS = {
   rows: 2,
   end: 3,
   /**
-   * Precedes an image of an earlier index that is followed by log records. Its body is that index.
+   * Says that a base image follows, and then log records to replay on it. The body is the base
+   * image's log index.
    */
   base: 4,
   /** Records of the log. */

@@ -36,8 +36,8 @@ export async function partitionDigest(
   const rulesKey = tablePrefix(partitionId, TABLES.rules);
 
   for await (const { key, value } of reader.iterate({ start, end: journals })) {
-    // Hash the rules as if inline: replicas move them to a separate row at different times, and
-    // older versions never do.
+    // Hash the concurrency rules as if they were in the metadata row: replicas move them to a
+    // separate row at different times, and older versions never do.
     const isMetadata = key[TABLE_PREFIX_BYTES - 1] === TABLES.facts;
     const shown = isMetadata ? withInlineRules(value, await reader.get(rulesKey)) : statusIn(value);
     hash.add(key, shown);

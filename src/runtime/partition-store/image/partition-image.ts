@@ -24,7 +24,9 @@ const { head: HEAD, rows: ROWS, end: END } = IMAGE_BLOCK_KINDS;
 const FORMAT = "stet-partition-1";
 /** Bytes of rows after which a block ends; one row may be larger. */
 const BLOCK_BYTES = 128 * 1024;
-/** Extra space for the metadata row, which may grow when its numbers do. */
+/**
+ * Extra buffer space for rewriting the metadata row, whose encoding may grow with larger numbers.
+ */
 const MORE_BYTES = 64;
 /** Bytes of the partition in every key, which an image leaves out. */
 const PARTITION_BYTES = 2;

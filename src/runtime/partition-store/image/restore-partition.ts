@@ -30,9 +30,9 @@ export async function restorePartition(
   batch.delete(scopesKey(partitionId));
   await engine.write(batch);
   batch = new WriteBatch();
-  // Delete only if there are rows. Compaction moves files that overlap no others instead of merging
-  // them, and rows in key order produce such files, unless a range deletion or the marker is mixed
-  // in.
+  // Issue the range deletion only if there are rows. Rows in key order produce files that overlap
+  // no others, which compaction moves instead of merging. A range deletion or the partition marker
+  // row in the same file would prevent that.
   const before = await engine.scan({ start, end }, { limit: 1, keysOnly: true });
   if (before.length > 0) batch.deleteRange(start, end);
   let metadata: Uint8Array | undefined;
@@ -46,8 +46,8 @@ export async function restorePartition(
         writing.catch(() => undefined);
       }
       for (const { key, value } of rows) {
-        // Write the applied index last, together with the marker. Until then the rows are not
-        // valid.
+        // Hold back the metadata row with the applied index. It is written last, with the partition
+        // marker row that makes the restored rows valid.
         if (key[0] === TABLES.facts) metadata = value;
         else batch.put(concat(partition, key), value);
       }

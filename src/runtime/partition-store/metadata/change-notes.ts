@@ -17,7 +17,10 @@ import {
 /** Identifies a state of a partition, by its log index and the process that wrote it. */
 export interface NotedState {
   readonly index: number;
-  /** Name of the process that wrote the state. The same index in another log has another name. */
+  /**
+   * Unique name of the process that wrote the state. It distinguishes states with the same index
+   * from different logs.
+   */
   readonly session: string;
 }
 
@@ -44,16 +47,21 @@ export interface ChangeNotesOptions {
   readonly engine: KeyValueEngine;
   /** A name that is unique to this process. */
   readonly session: string;
-  /** False while nodes may still be rolled back to the version before an upgrade. */
+  /**
+   * Whether change notes may be written. False while nodes may still be rolled back to the version
+   * before an upgrade.
+   */
   isAllowed(): boolean;
 }
 
 /** Writes the change notes for all partitions of a node, while an SQL copy exists. */
 export class ChangeNotes {
   readonly #options: ChangeNotesOptions;
-  /** Keys of the rows in each partition's next write. */
+  /**
+   * For each partition that writes change notes, the keys of the invocation rows in its next write.
+   */
   readonly #noted = new Map<number, Uint8Array[]>();
-  /** Partitions that have no note yet. */
+  /** Partitions whose first change note is not written yet. */
   readonly #starting = new Set<number>();
   #idCount = 0;
 
@@ -65,7 +73,7 @@ export class ChangeNotes {
     return this.#noted.size > 0;
   }
 
-  /** Resumes the notes of a partition, if an earlier process has left some. */
+  /** Continues to write change notes for a partition, if an earlier process has left some. */
   async open(partitionId: number): Promise<void> {
     const [last] = await this.#options.engine.scan(noteRange(partitionId), { limit: 1 });
     if (last !== undefined && this.#options.isAllowed()) this.#noted.set(partitionId, []);
@@ -105,8 +113,8 @@ export class ChangeNotes {
   }
 
   /**
-   * Deletes the notes that the copy has saved. The note of the copy's own state stays, to verify
-   * it.
+   * Deletes the change notes that the SQL copy of the invocations has already saved. The note at
+   * the copy's own index stays, to verify its state.
    */
   async forget(saved: ReadonlyMap<number, number>): Promise<void> {
     const batch = new WriteBatch();
@@ -166,7 +174,10 @@ export async function readChangedIds(
   return reached === appliedIndex ? changed : undefined;
 }
 
-/** Returns the state at `appliedIndex`, or undefined if it has no note. */
+/**
+ * Returns the log index and writing process of the state at `appliedIndex`, or undefined if there
+ * is no change note at that index.
+ */
 export async function readNotedState(
   reader: KeyValueReader,
   partitionId: number,

@@ -5,8 +5,8 @@ import { type KeyValueEngine, WriteBatch } from "#engine";
 import { markerKey, noteRange, partitionRange, scopesKey } from "../keys.ts";
 
 /**
- * A log index after which other replicas, which were then lost, may have had more records than this
- * one.
+ * Records a possible loss of log records: replicas that no longer exist may have had records after
+ * `index` that this replica never got.
  */
 export interface ReplicaRollback {
   readonly index: number;
@@ -113,7 +113,8 @@ export async function addRollback(
     replicaId,
     rollbacks = [],
   } = (await readMarker(engine, partitionId)) ?? {};
-  // Drop rollbacks below `writtenIndex`, since the written state already has their new numbers.
+  // Drop rollbacks below `writtenIndex`, since the stored outbox sequence number already includes
+  // their jump.
   const counting = rollbacks.filter(({ index }) => index >= writtenIndex && index < added.index);
   const all = [...counting, added];
   const batch = new WriteBatch();

@@ -33,10 +33,13 @@ const OWN_RULES: StoredFormat = { formatVersion: 4, minReaderVersion: 4 };
 const OWN_RULES_SINCE = 3;
 const FIRST_FORMAT_VERSION = 1;
 
-/** The point at which a cut through all partitions crosses this one; see `src/backup/backups`. */
+/**
+ * This partition's position in a backup cut, which is a consistent point across all partitions; see
+ * `src/backup/backups`.
+ */
 export interface Cut {
   readonly number: number;
-  /** The last log index before the cut. */
+  /** The last log index before the backup cut. */
   readonly index: number;
 }
 
@@ -50,9 +53,15 @@ export interface PartitionMetadata extends StoredFormat {
   readonly outboxTruncatedTo: number;
   /** The latest due time for which a schedule has made a call; undefined if none has. */
   readonly schedulesCalledUpToMs: number | undefined;
-  /** See `InvocationTable.purgedUpToMs`. */
+  /**
+   * The latest creation time among the invocations that operators have purged; see
+   * `InvocationTable.purgedUpToMs`.
+   */
   readonly purgedUpToMs?: number | undefined;
-  /** The latest cut; undefined in a cluster that has made no backup. */
+  /**
+   * The latest backup cut (a consistent point across partitions). Undefined in a cluster that has
+   * made no backup.
+   */
   readonly cut?: Cut | undefined;
 }
 
@@ -118,7 +127,10 @@ export class MetadataRows {
     return { ...metadata, rules: this.#written };
   }
 
-  /** @param mayOwn whether the rules may get a separate row; once they have one, they keep it */
+  /**
+   * Adds the metadata row to the batch, and the row of concurrency rules if they changed.
+   * @param mayOwn whether the rules may get a separate row; once they have one, they keep it
+   */
   write(batch: WriteBatch, metadata: PartitionMetadata, mayOwn: boolean): void {
     if (!mayOwn && this.#written === undefined) {
       batch.put(this.#keys.facts, encodeShared(partitionMetadataCodec, metadata));

@@ -9,9 +9,15 @@
 import type { KeyValueEngine } from "#engine";
 import { addRollback, type ReplicaRollback, readWholeMarker } from "./marker.ts";
 
-/** More messages than a partition sends per millisecond. The numbers last until the year 2248. */
+/**
+ * Outbox sequence numbers reserved per millisecond, more than a partition can send. They last until
+ * the year 2248.
+ */
 const NUMBERS_PER_MS = 1_024;
-/** More messages than any lost part of a log can have sent. This applies if the clock is wrong. */
+/**
+ * The minimum jump of the outbox sequence number after a loss, in case the clock is wrong. No lost
+ * part of a log can have sent this many messages.
+ */
 const LOST_MAX = 2 ** 30;
 
 /**
@@ -47,8 +53,8 @@ export class ReplicaRollbacks {
   }
 
   /**
-   * Returns the outbox number to count up from for the record at `index`: `last`, or higher after a
-   * rollback.
+   * Returns the outbox sequence number from which the log record at `index` counts up: `last`, or a
+   * higher number if the replica lost records before `index`.
    */
   lastBefore(index: number, last: number): number {
     let highest = last;

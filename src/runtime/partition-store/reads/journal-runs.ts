@@ -34,8 +34,8 @@ export interface StoredJournalRun {
 export interface JournalSelection {
   readonly id?: InvocationId | undefined;
   /**
-   * Selects the journals with this scope's partition key. Check each run's `scope` for an exact
-   * match.
+   * Selects the journals with this scope's partition key. Other scopes may share that key, so check
+   * the `scope` of each result.
    */
   readonly scope?: string | undefined;
   readonly withScopes?: boolean | undefined;
@@ -45,7 +45,7 @@ export interface JournalSelection {
 const PAGE_ROWS_MAX = 1_000;
 
 /**
- * The page sizes that a scan has adapted to its rows. Partitions are alike, so they share one
+ * The adaptive page sizes of a journal scan. Partitions have similar rows, so their scans share one
  * instance.
  */
 export class RunPageSizes {
@@ -138,7 +138,8 @@ function runsBehindStatuses(
 function runIn(key: Uint8Array, first: number, chunk: Uint8Array): StoredJournalRun {
   const reader = new ByteReader(chunk);
   let count = 0;
-  // Each field of a chunk is an entry.
+  // Count the entries without decoding them: each top-level field of the encoded chunk is one
+  // entry.
   for (reader.enter(); reader.hasMore; count++) reader.skip(reader.readTag());
   const id = key.subarray(TABLE_PREFIX_BYTES, TABLE_PREFIX_BYTES + INVOCATION_ID_BYTES);
   return { id, first, count, chunk };

@@ -57,7 +57,7 @@ export async function* readRange(
   }
 }
 
-/** The rows of those ids that have one, in their order, page by page. */
+/** Yields the rows for the given ids, in the same order, page by page. Skips ids without a row. */
 export async function* readEach(
   reader: KeyValueReader,
   ids: readonly Uint8Array[],

@@ -57,7 +57,7 @@ export async function* readPayloads(
   }
 }
 
-/** False once the journal is removed, and the input with it. */
+/** Whether the invocation's journal, which includes its input, is still stored. */
 export function keepsJournal(status: InvocationStatus): boolean {
   return status.kind !== "completed" || status.journalLength > 0;
 }

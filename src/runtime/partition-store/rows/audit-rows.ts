@@ -8,14 +8,14 @@ import type { TableContext } from "../tables/table-registry.ts";
 import type { UndoLog } from "../tables/undo-log.ts";
 import { WriteOnlyTable } from "../tables/write-only-table.ts";
 
-/** Keyed by the number of the segment's first entry. */
+/** The table of audit log segments, keyed by the number of each segment's first entry. */
 export const AUDIT_SEGMENTS: RowLayout<number, AuditSegment> = {
   table: "auditSegment",
   ...BY_NUMBER,
   ...valuesOf(auditSegmentCodec),
 };
 
-/** Keyed by node id. */
+/** The table with the state of each node that sends audit entries, keyed by node id. */
 const AUDIT_SOURCES: RowLayout<number, AuditSource> = {
   table: "auditSource",
   ...BY_NUMBER,

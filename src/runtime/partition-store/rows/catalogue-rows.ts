@@ -58,7 +58,8 @@ export class CatalogueRows implements CatalogueTables {
       encode: (values) => encodeJson(values),
       decode: decodeValues,
     };
-    // Registered first, so that it sees what the tables are about to write.
+    // Register this hook first, so that it sees the dirty rows before the tables move them into the
+    // batch.
     tables.add({
       collect: () => {
         this.#isWriting = this.#isDirty;
@@ -69,7 +70,8 @@ export class CatalogueRows implements CatalogueTables {
     });
     this.#services = tables.add(new ResidentTable(CATALOGUED_SERVICES, context));
     this.#values = tables.add(new RowTable(format, reader, undo));
-    // Registered after `#values`, since it also removes the range of an epoch's values.
+    // Register this table after `#values`, since its range deletions also remove the `#values` rows
+    // of an old index.
     this.#entries = tables.add(new WriteOnlyTable(undo, rowAssertion(partitionId, "objectEntry")));
     const assert = rowAssertion(partitionId, "objectQueue");
     this.#queue = tables.add(new WriteOnlyTable(undo, assert, { mayRepeat: true }));
@@ -110,7 +112,7 @@ export class CatalogueRows implements CatalogueTables {
     this.#entries.removeRange({ start, end: prefixEnd(start) }, () => false);
   }
 
-  /** Reads the values of objects from a snapshot of the engine. */
+  /** Reads the indexed field values of the given objects from a snapshot of the engine. */
   async readValues(reader: KeyValueReader, epoch: number, instances: readonly string[]) {
     const rows = await reader.getMany(instances.map((each) => this.#valuesKey(`${epoch}/${each}`)));
     return rows.map((row) => row && decodeValues(row));

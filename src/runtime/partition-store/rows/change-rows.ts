@@ -13,10 +13,13 @@ import type { StoredTable, TableContext } from "../tables/table-registry.ts";
 import type { UndoLog } from "../tables/undo-log.ts";
 import { WriteOnlyTable } from "../tables/write-only-table.ts";
 
-/** A page ends with the change that makes it this large. */
+/** A page of the change feed ends once it reaches this many bytes. */
 const PAGE_BYTES = 512 * 1024;
 const PAGE_ROWS = 2_000;
-/** One scan reads at most this much, even if every row is as large as the largest. */
+/**
+ * Maximum of bytes that one engine scan reads, assuming that every row is as large as the largest
+ * change.
+ */
 const SCAN_BYTES = 8 * 1024 * 1024;
 
 /** The change feed of a partition. Its head is in memory; readers get changes from the engine. */

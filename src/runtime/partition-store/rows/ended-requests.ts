@@ -36,7 +36,7 @@ interface Row {
 }
 
 /**
- * Remembers requests whose invocations have ended and left nothing else, so that repeats are
+ * Remembers requests whose invocations have ended and were not retained, so that retries are
  * detected. The whole table is in memory, in the order in which the invocations ended. Rows are
  * numbered without gaps, and the last row is never removed, so that all replicas continue with the
  * same number.
@@ -141,7 +141,10 @@ export class EndedRequests implements EndedRequestTable, StoredTable {
   }
 }
 
-/** A plain call has no submission, so its id alone names it. */
+/**
+ * Returns the lookup key of a request: its invocation id, followed by its submission id if it has
+ * one.
+ */
 function nameOf({ invocationId, submission }: Omit<EndedRequest, "failure">): string {
   return submission === "" ? invocationId : `${invocationId} ${submission}`;
 }

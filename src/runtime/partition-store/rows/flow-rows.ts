@@ -7,10 +7,10 @@ import { BY_TEXT, NUMBER_VALUES, type RowLayout, valuesOf } from "../tables/row-
 import type { TableContext } from "../tables/table-registry.ts";
 import type { UndoLog } from "../tables/undo-log.ts";
 
-/** The number of slots in use, keyed by path. */
+/** The table that counts the concurrency slots in use, keyed by limit path. */
 export const SLOTS: RowLayout<string, number> = { table: "slots", ...BY_TEXT, ...NUMBER_VALUES };
 
-/** Keyed by `scope/sequence`. */
+/** The table of invocations that wait for a concurrency slot, keyed by `scope/sequence`. */
 const WAITERS: RowLayout<string, LimitWaiter> = {
   table: "limitWaiter",
   ...BY_TEXT,
@@ -21,7 +21,10 @@ const WAITERS: RowLayout<string, LimitWaiter> = {
 export class FlowRows implements FlowTables {
   readonly #slots: ResidentTable<string, number>;
   readonly #waiters: ResidentTable<string, LimitWaiter>;
-  /** The counter names of placeholders that have a cost, indexed by the name without the cost. */
+  /**
+   * Indexes the slot counters of placeholders (stand-ins for slots that waiting calls have freed)
+   * whose names include a cost. The key is the name without the cost.
+   */
   readonly #costed = new Map<string, readonly string[]>();
   readonly #queue = new LimitQueue();
   readonly #undo: UndoLog;
@@ -58,7 +61,8 @@ export class FlowRows implements FlowTables {
   }
 
   pathsInUse(): readonly string[] {
-    // Skip the counters of placeholders, whose names have a tag after the path.
+    // Skip the counters of placeholders (stand-ins for slots that waiting calls have freed). Their
+    // names have `/:` after the limit path.
     return [...this.#slots.rows.keys()].filter((path) => !path.includes("/:"));
   }
 
@@ -69,7 +73,8 @@ export class FlowRows implements FlowTables {
 
   #reopen(path: string): void {
     this.#queue.reopen(path);
-    // A level that this record finds full may have capacity again after a rollback.
+    // If this log record is rolled back, a limit path that it found full may have capacity again,
+    // so reopen the path then too.
     this.#undo.push(() => this.#queue.reopen(path));
   }
 

@@ -17,7 +17,8 @@ export const ALL_SCOPES = "*";
 const TAGS = { null: "\x01", boolean: "\x02", number: "\x03", string: "\x04" } as const;
 const END_OF_TEXT = "\0\0";
 /**
- * Sorts among the entries of `null`. It is unambiguous, since no scope begins with its second byte.
+ * The index value for state that is not valid JSON. It sorts among the entries of `null`, and is
+ * unambiguous, since no scope name begins with its second byte.
  */
 const UNREADABLE_VALUE = `${TAGS.null}\x01`;
 

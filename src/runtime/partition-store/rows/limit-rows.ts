@@ -59,7 +59,10 @@ export const BLOCKS: RowLayout<string, LevelBlock> = {
   ...valuesOf(blockCodec),
 };
 
-/** Number of upcoming grants whose rows are prefetched after a cache miss. */
+/**
+ * After a cache miss, rows are prefetched for this many of the queued calls that the limit will
+ * admit next.
+ */
 const GRANTS_AHEAD = 512;
 
 type Load = () => Promise<void>;
@@ -108,8 +111,9 @@ class CachedRows<V extends object> implements CachedLimitRows<V> {
 }
 
 /**
- * The tables of limits: the tickets at their coordinator partition, and the claims of this
- * partition's invocations. Memory grows only with the number of keys.
+ * The flow control tables: the requests (tickets), queues and usage of the limits that this
+ * partition coordinates, and the flow control state (claims) of its own invocations. Memory grows
+ * only with the number of limit keys.
  */
 export class LimitRows implements LimitTables {
   readonly order = new FairQueueIndex();
@@ -144,8 +148,9 @@ export class LimitRows implements LimitTables {
   }
 
   /**
-   * Chooses the rows to prefetch while the record is still applied, since its rollback restores the
-   * blocks that it ended.
+   * Returns a function that prefetches the rows of the calls that a limit admits next. It chooses
+   * them before the log record is rolled back, since the rollback marks the limit paths as blocked
+   * again.
    */
   #readAhead(root: string): Load {
     const { ticketNames: positions, paths } = upcomingRows(this, root, GRANTS_AHEAD);

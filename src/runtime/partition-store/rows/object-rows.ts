@@ -123,7 +123,10 @@ export class ObjectRows implements ObjectTables {
     this.#putOrDelete(instance, { ...metadata, hasRows: false, times: undefined });
   }
 
-  /** Marks an instance without rows as empty in a table, which saves a read. */
+  /**
+   * If an instance is known to have no state or promises, marks it as empty in the table's cache,
+   * which saves a read.
+   */
   #knowEmpty(
     instance: string,
     table: { isLoaded(parent: string): boolean; markEmpty(parent: string): void },

@@ -17,7 +17,10 @@ export const SCHEDULES: RowLayout<InvocationId, ScheduleStatus> = {
 
 /** The cache is small, since a schedule is needed only when it is due. */
 const CACHED_MAX = 1_024;
-/** A schedule that is due later than this leaves memory, and is read again when it is due. */
+/**
+ * A schedule is evicted from memory if it has no running call, and its next wake-up is more than
+ * this long after its last change.
+ */
 const RESTING_MS = 60_000;
 
 /** The schedules of a partition. */
@@ -67,7 +70,7 @@ export class ScheduleRows implements ScheduleTable {
   }
 }
 
-/** True if no record will need the schedule for a while. */
+/** True if the schedule has no running call and is not due soon, so it can leave the cache. */
 function isResting(status: ScheduleStatus): boolean {
   const restMs = (wakeTimeOf(status) ?? Infinity) - status.modifiedAtMs;
   return restMs > RESTING_MS && status.running.length === 0;

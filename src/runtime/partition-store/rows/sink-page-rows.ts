@@ -17,7 +17,10 @@ export const SINK_PAGES: RowLayout<number, StoredSinkPage> = {
 /** The cache is small, since each page is read only once. */
 const CACHED_MAX = 1_024;
 
-/** Sinks that did not fit into the row of the invocation or promise that they wait for. */
+/**
+ * Overflow pages of waiting callers (sinks) that did not fit into the row of the invocation or
+ * promise that they wait for.
+ */
 export class SinkPageRows implements SinkPageTable {
   readonly #rows: RowTable<StoredSinkPage>;
   readonly #metadata: CurrentMetadata;
@@ -44,7 +47,7 @@ export class SinkPageRows implements SinkPageTable {
   }
 
   add(page: number, sinks: readonly ResponseSink[]): void {
-    // The number is new, so nothing can be stored under it.
+    // The page number is new, so no row can exist for it and no read is needed.
     this.#metadata.assertNewest(page);
     this.#rows.markAbsent(`${page}`);
     this.#rows.put(`${page}`, { sinks });

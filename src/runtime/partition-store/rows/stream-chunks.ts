@@ -36,8 +36,9 @@ export class StreamChunks implements StoredTable {
   #writing = new Map<InvocationId, Run>();
   #removed: { readonly id: InvocationId; readonly from: number; readonly to: number }[] = [];
   /**
-   * Appends that records have loaded since the last write began. A recreated stream has all its
-   * appends in memory until the next write begins, so it never sees those of its predecessor.
+   * Appends that were read from the engine for log records since the last write began. A stream
+   * that is deleted and recreated has all its appends in memory until the next write begins, so it
+   * never gets the old stream's appends from here.
    */
   readonly #loaded = new Map<InvocationId, LoadedChunks>();
   dirtyCount = 0;

@@ -123,8 +123,9 @@ export class StreamRows implements StreamTables {
   }
 
   /**
-   * Builds a query for `PartitionStore.readStored` that also reads appends. Records are applied
-   * meanwhile, so it keeps the loaded appends private, and drops them if the stream is recreated.
+   * Builds a query for `PartitionStore.readStored` that also reads a stream's appends. Log records
+   * may be applied while it loads, so the query keeps the loaded appends to itself, and drops them
+   * if the stream is recreated.
    */
   reader<T>(id: InvocationId, query: StreamQuery<T>): () => T {
     let loaded: LoadedChunks = new Map();

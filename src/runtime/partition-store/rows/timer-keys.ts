@@ -25,7 +25,10 @@ interface Parts {
   owner: InvocationId;
   /** Stored in 4 bytes, after the number of the kind. */
   number: number;
-  /** Stored in 8 bytes, or omitted if 0. */
+  /**
+   * Distinguishes runs of invocations with the same id (their incarnation). Stored in 8 bytes, or
+   * omitted if 0.
+   */
   run: number;
 }
 

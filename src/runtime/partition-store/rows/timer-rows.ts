@@ -14,8 +14,8 @@ export class TimerRows implements TimerTable {
   readonly #expiries: ExpiryRows;
 
   constructor({ partitionId, undo, tables }: TableContext) {
-    // A handler may request the same sleep twice, and only some replicas may have flushed the
-    // first.
+    // Allow adding an existing timer: a handler may request the same sleep twice, and only some
+    // replicas may have flushed the first.
     const timers = new WriteOnlyTable(undo, rowAssertion(partitionId, "timer"), {
       mayRepeat: true,
     });

@@ -21,8 +21,8 @@ interface Group<V> extends CachedUnit {
   /** The prefix of the rows' keys, computed on first use. */
   prefix: Uint8Array | undefined;
   /**
-   * The cached rows. An undefined value means that the row does not exist; a whole group has no
-   * such entries.
+   * The cached rows. An undefined value records that a row does not exist, which is needed only
+   * while the group is partly loaded.
    */
   rows: Map<string, V | undefined>;
   /** Number of cached rows that exist. */
@@ -45,7 +45,10 @@ const PAGE_ROWS = 1_000;
  * compaction.
  */
 const CLEARED_ONE_BY_ONE_MAX = 256;
-/** When a group's individually read rows reach this weight, they are all evicted. */
+/**
+ * When the rows of a group that were read one by one reach this size in the cache, they are all
+ * evicted.
+ */
 const SINGLE_ROWS_WEIGHT_MAX = 4 * 1024 * 1024;
 
 /**
@@ -60,7 +63,7 @@ export class GroupTable<V> {
   readonly #cache: WriteBehindCache<Group<V>>;
   /** Reads of whole groups that are in flight. */
   readonly #loads = new Map<Group<V>, Promise<void>>();
-  /** Groups of which many single rows were read. */
+  /** Row groups whose individually read rows take so much memory that they are to be evicted. */
   readonly #large = new Set<Group<V>>();
   /** Groups to evict after the next write. `#releasing` has those for the write in flight. */
   #released: string[] = [];
@@ -145,8 +148,8 @@ export class GroupTable<V> {
   /** Whether a group has more than `count` rows. Loads only as many rows as that takes. */
   #hasMoreThan(count: number, group: Group<V>): boolean {
     if (group.count > count || group.isWhole) return group.count > count;
-    // Allow extra rows: cached rows may be among the first stored ones, and deleted rows may still
-    // be stored.
+    // Read more than `count` rows, since some of the stored rows may already be cached, or deleted
+    // in memory.
     const limit = count + 1 + 2 * group.rows.size;
     throw new MissSignal({ load: () => this.#loadFirst(group.name, limit) });
   }
@@ -296,7 +299,8 @@ export class GroupTable<V> {
   #collectRow(batch: WriteBatch, group: Group<V>, key: string): void {
     const { rows, isWhole } = group;
     const value = rows.get(key);
-    // Skip a rolled-back change of a row that was never read.
+    // A row that is marked as changed but is not cached had its change rolled back. Skip it, or it
+    // would be deleted.
     if (value === undefined && !isWhole && !rows.has(key)) return;
     const rowKey = concat(this.#prefixOf(group), textKey(key));
     if (value === undefined) batch.delete(rowKey);

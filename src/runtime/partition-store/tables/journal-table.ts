@@ -24,7 +24,8 @@ const JOURNAL_WEIGHT = 400;
 const NOTIFICATION_WEIGHT = 100;
 const ENTRY_WEIGHT = 160;
 /**
- * Base weight of cached earlier entries, which keep their journal alive and copy their first entry.
+ * Fixed cache weight of a journal's written entries. They keep the `Journal` object alive, and hold
+ * a copy of the first entry.
  */
 const EARLIER_WEIGHT = JOURNAL_WEIGHT + 400;
 const PAGE_ROWS = 256;
@@ -123,7 +124,8 @@ export class JournalTable {
     return this.#cache.dirtyCount + this.#deleted.size;
   }
 
-  // Returns a journal's index. Throws `MissSignal` if the journal is not in memory.
+  // Returns a lookup for a journal's notifications and entries. Throws `MissSignal` if the journal
+  // is not in memory.
 
   index(id: InvocationId): JournalIndex {
     const journal = this.#loaded(id);
@@ -228,8 +230,8 @@ export class JournalTable {
   }
 
   /**
-   * Loads a journal. Meanwhile an uncached journal can only be removed or recreated, which
-   * overtakes the load.
+   * Loads a journal. During the load, an uncached journal can only be removed or recreated, and
+   * either marks the load as stale.
    */
   async #load(id: InvocationId, load: InFlightLoad): Promise<void> {
     if (this.isLoaded(id)) return;
@@ -255,8 +257,8 @@ export class JournalTable {
   }
 
   async #readStored(id: InvocationId): Promise<StoredJournal> {
-    // A backlog consists of journals with only their input, and a point lookup is much cheaper than
-    // a scan.
+    // Invocations that have not started have only their input in the journal. Read that by a point
+    // lookup, which is much cheaper than a scan.
     if (this.#hasInputAlone(id)) {
       const row = await this.#reader.get(numberedKey(this.#prefix, id, 0));
       const entries = row === undefined ? [] : decode(journalChunkCodec, row).entries;
@@ -389,7 +391,8 @@ function withOwnMemory(entry: JournalEntry): JournalEntry {
 
 function emptyJournal(id: InvocationId): Journal {
   return {
-    // Spreading `NEW_UNIT_FLAGS` here would make each call slower.
+    // The flags are written out, since spreading `NEW_UNIT_FLAGS` here would slow down every
+    // invocation.
     isDirty: false,
     isWriting: false,
     isRemoved: false,

@@ -143,7 +143,7 @@ export class QueueTable<V> {
         if (item === undefined) batch.delete(key);
         else batch.put(key, this.#format.encode(item));
       }
-      // A read in flight may miss the changes of any write meanwhile, so keep all of them.
+      // Keep the changes of all writes while a read is in flight, since that read may not see them.
       const isRead = queue.readCount > 0;
       queue.written = isRead ? new Map([...queue.written, ...queue.changed]) : queue.changed;
       queue.changed = new Map();

@@ -166,7 +166,8 @@ export class RowTable<V extends object> {
     // Read again if a flush has ended meanwhile, since it may have written and evicted newer rows.
     if (flushCount !== this.#flushCount) return this.loadMany(names);
     for (const [i, name] of names.entries()) {
-      // Nothing is applied while rows are loaded, but another load may have been faster.
+      // Skip a row that a concurrent load has cached meanwhile. No log record is applied during a
+      // load.
       if (this.#cache.get(name) !== undefined) continue;
       const bytes = rows[i];
       const value = bytes === undefined ? undefined : this.#format.decode(bytes);

@@ -24,8 +24,8 @@ export function* readLog(
   const tap = isFollowed ? processor.tap : undefined;
   const tappedAfter = tap?.after ?? upTo;
   const tapped = tappedAfter < upTo ? tap?.take(upTo) : undefined;
-  // The tap is unusable if it starts before the range, as when another node archived the previous
-  // range.
+  // The buffered records (the tap) are unusable if they start before the range, as when another
+  // node archived the previous range.
   const isUsable = tapped !== undefined && tappedAfter >= after;
   const writer = new ByteWriter();
   const end = isUsable ? tappedAfter : upTo;

@@ -52,7 +52,10 @@ export const SCOPES_QUERY: LeaderQuery<
   },
 };
 
-/** Returns the changes since the caller's last poll, or undefined if the caller is the leader. */
+/**
+ * Polls a partition's changes for another node's SQL index. Returns the changes since the last
+ * poll, or undefined if the caller is the leader itself.
+ */
 export const WATCH_QUERY: LeaderQuery<WatchRequest, WatchReply | undefined> = {
   service: "partition.watch",
   request: watchRequestCodec,

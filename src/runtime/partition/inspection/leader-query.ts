@@ -38,7 +38,7 @@ export interface LeaderQueryNode {
   readonly scheduler: Scheduler;
   readonly changes: InvocationChanges;
   readonly inspectors: ReadonlyMap<string, Inspector>;
-  /** Serves the SQL index feeds of other nodes. */
+  /** Serves other nodes' polls for changes, with which they update their SQL index. */
   readonly watches: WatchService;
   attemptOf(id: InvocationId): InvokerStatus | undefined;
   tables(partitionId: number): PartitionTables;

@@ -16,7 +16,10 @@ export interface LinkSubject {
 }
 
 export interface LinkRequest extends LinkSubject {
-  /** Creation time of the link. If set, the leader computes `endedWait`. */
+  /**
+   * Creation time of the signed link. If set, the leader also checks whether the handler has
+   * stopped waiting (`endedWait`).
+   */
   readonly madeAtMs?: number | undefined;
   /**
    * `digestOfResult` of the result submitted through the link. If set, the leader computes

@@ -1,5 +1,6 @@
 /**
- * Finds out whether a handler has stopped waiting for the awakeable or promise of a link.
+ * Finds out whether a handler has stopped waiting for the awakeable or promise that a signed link
+ * completes.
  *
  * A result may arrive before the handler waits for it, so "not awaited now" is no reason to refuse
  * it. There must be evidence that the handler has waited before: in a suspension, or in a race that
@@ -21,7 +22,10 @@ import {
 } from "#core/state-machine/index";
 import type { LeaderQueryContext, LeaderQueryNode } from "./leader-query.ts";
 
-/** `left`: the handler waits for other things, or was cancelled. `busy`: it may wait again. */
+/**
+ * How a handler stopped waiting for a signed link's result. With `left`, it waits for other things
+ * or was cancelled. With `busy`, it may wait again.
+ */
 export type EndedWait = "left" | "busy";
 
 /** Most journal events that one request reads. */

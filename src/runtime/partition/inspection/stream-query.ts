@@ -43,7 +43,10 @@ import { type LeaderQuery, type PartitionQueryRequest, requireLeader } from "./l
 export interface StreamReadRequest {
   readonly id: InvocationId;
   readonly address: StreamAddress;
-  /** Without an offset, the read begins at `edge`. */
+  /**
+   * The offset to read from. Without it, the read begins at the stream's start or current end, as
+   * `edge` says.
+   */
   readonly offset: StreamOffset | undefined;
   readonly edge: "start" | "now";
   readonly view: StreamView;
@@ -51,8 +54,8 @@ export interface StreamReadRequest {
   /** Longest wait for messages if there is nothing to read. */
   readonly waitMs: number;
   /**
-   * `born` of the previous page. It keeps the reader on that stream, rather than a later stream
-   * with the same name.
+   * Identifies the stream that the previous page came from, so that the reader does not continue on
+   * a recreated stream with the same name.
    */
   readonly born: number | undefined;
   /** Starts at this append instead of `offset`, without checking the offset's hash. */
@@ -112,8 +115,8 @@ export const STREAM_QUERY: LeaderQuery<
     const { clock, scheduler } = node;
     const read = () => readStream(processor.store, request, { clock, scheduler, signal });
     const leader = requireLeader(processor);
-    // Messages are never retracted, so a continuing reader needs leadership confirmed only for a
-    // refusal.
+    // Messages are never retracted, so a reader that continues can get a page without a leadership
+    // check. Any other response needs that check.
     if (request.born !== undefined) {
       const answer = await read();
       if (answer.kind === "page") return answer;

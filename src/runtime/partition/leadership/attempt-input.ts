@@ -57,7 +57,8 @@ export function attemptInput(state: PartitionState, id: InvocationId): AttemptIn
       metadata.restartedFrom && isEventService(metadata.target.service)
         ? metadata.restartedFrom
         : undefined,
-    // Set even without encryption, which may be enabled during the attempt.
+    // Set `owner`, which says how to encrypt events, even if encryption is off. It may be enabled
+    // during the attempt.
     owner: parts?.length ? { scope: metadata.target.scope, parts } : undefined,
   };
 }
@@ -85,8 +86,8 @@ export function decryptedInput(
 }
 
 /**
- * Returns an error if the invocation delivers an event whose key was destroyed, otherwise
- * undefined.
+ * Returns an error if the invocation delivers an event whose encryption key was destroyed,
+ * otherwise undefined.
  */
 export function problemOfEvent(
   stored: PartitionState,
@@ -107,9 +108,9 @@ export function problemOfEvent(
 }
 
 /**
- * Returns an error if a rerun must not start because earlier queued calls or an operator changed
- * the state that its kept steps saw. The rerun holds the key's lock by now, so the result stays
- * valid.
+ * Returns an error if a rerun must not start, because the object's state has changed since the
+ * journal entries that it keeps read it. Queued calls or an operator can cause that. The rerun
+ * holds the key's lock by now, so the check stays valid.
  */
 function findRerunProblem(
   state: PartitionState,
@@ -120,7 +121,7 @@ function findRerunProblem(
   const readState = () => state.objects.stateValues(instanceOf(target));
   const stale = findStaleState({ id, entries }, entries.length, readState);
   if (stale.length === 0) return undefined;
-  // List only names, because this text is stored unencrypted.
+  // List only the state keys, not their values, because this message is stored unencrypted.
   const names = stale.map(({ name }) => JSON.stringify(name)).join(", ");
   const message = `The rerun has not run, since the state changed while it waited: ${names}`;
   return new ServerError("RERUN_STATE_CHANGED", shortenText(message, MESSAGE_LENGTH_MAX));

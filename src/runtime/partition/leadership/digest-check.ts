@@ -50,8 +50,8 @@ export class DigestCheck {
     const { intervalMs, random } = this.#options;
     if (intervalMs === 0) return;
     const drawn = random.nextBelow(81);
-    // Start at a random count. Otherwise busy partitions whose leader changes often would never be
-    // compared.
+    // Start the count of skipped comparisons at a random value. Otherwise busy partitions whose
+    // leader changes often would never be compared.
     this.#skips = drawn % (SKIPS_MAX + 1);
     this.#schedule((intervalMs * (20 + drawn)) / 100);
   }

@@ -2,7 +2,8 @@ import type { AttemptEvent } from "#core/model/index";
 import { allows } from "#core/records/formats";
 
 /**
- * A shared constant, because nearly every call ends this way and adding a field to a copy is slow.
+ * The `end` event with its format flag set. It is shared, because nearly every call ends this way
+ * and copying an event to add a field is slow.
  */
 const END: AttemptEvent = { kind: "end", notesCancel: true };
 

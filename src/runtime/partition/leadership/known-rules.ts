@@ -9,7 +9,10 @@ interface Replica {
   readonly leader: Leader | undefined;
 }
 
-/** Holds this node's copy of the rules, and decides when its leaders may propose them. */
+/**
+ * Holds this node's copy of the rules (such as limits and event rules), and decides when its
+ * leaders may propose them to their partitions.
+ */
 export class KnownRules {
   /** Fetches the current rules, however long that takes. Returns false if the node stops first. */
   refresh = async (): Promise<boolean> => true;
@@ -32,9 +35,9 @@ export class KnownRules {
   }
 
   /**
-   * Makes a new leader propose this node's rules if they differ from the partition's. The rules may
-   * have changed while the partition had no leader. But this node may also be the one that is
-   * behind, and with older rules invocations would end without their events, so it refreshes first.
+   * Makes a new leader propose this node's rules if they differ from the partition's, as after a
+   * change while the partition had no leader. It refreshes the node's rules first: they may be the
+   * outdated ones, and invocations would then end without publishing their events.
    *
    * @param stored the partition's rules when its leader was elected
    */
@@ -50,8 +53,8 @@ export class KnownRules {
 }
 
 /**
- * Returns true if the rules remove no stored rule and limit no call, so they are safe to propose
- * even if outdated. New clusters start this way.
+ * Returns true if the partition has no rules yet and the given rules limit no call, as in a new
+ * cluster. They are then safe to propose even if outdated.
  */
 function isHarmless(rules: readonly PartitionRule[], stored: readonly PartitionRule[]): boolean {
   return stored.length === 0 && rules.every(({ kind }) => kind === "waits");

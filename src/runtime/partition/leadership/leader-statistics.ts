@@ -1,5 +1,8 @@
 export interface ExpiryProgress {
-  /** Time of the leader's next check of objects. They may turn out to be rewritten or in use. */
+  /**
+   * Time at which the leader next checks objects for expiry. They may turn out to have been written
+   * again, or to be in use.
+   */
   readonly nextMs: number | undefined;
   /** Number of objects expired under this leader, plus the expiry handlers that it has called. */
   readonly doneCount: number;

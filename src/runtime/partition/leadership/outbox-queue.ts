@@ -129,7 +129,8 @@ export class OutboxQueue {
     if (isNew) this.#storedCount++;
     if (!this.#isReading || item.sequence <= this.#takenTo) return;
     if (!this.#keep(item)) {
-      // Earlier messages have priority for memory.
+      // Free memory by dropping the messages that were added during the read. This older message
+      // has priority.
       this.#dropRecent();
       if (!this.#keep(item)) {
         this.#isReading = false;

@@ -24,15 +24,18 @@ export interface OutboxShuffleOptions {
   /** Called with the number of messages sent. */
   onSent(count: number): void;
   /**
-   * Proposes to delete the messages up to a sequence number. The record must come after `cut`, the
-   * latest cut of their receivers.
+   * Proposes to delete the outbox messages up to a sequence number. The log record must come after
+   * `cut`, the latest backup cut that their receivers have reached.
    */
   truncate(upTo: number, cut: number | undefined): boolean;
 }
 
 /** Callbacks for the outcome of a delivery. At most one of them is called, and only once. */
 export interface DeliveryOutcome {
-  /** The receiver has applied the messages. `cut` is its latest cut, if it has one. */
+  /**
+   * Called when the receiver has applied the messages. `cut` is the number of its latest backup
+   * cut, if it has one.
+   */
   onApplied(cut?: number): void;
   /** The outcome is unknown. The messages are sent again, before any later messages. */
   onLost(): void;
@@ -66,7 +69,7 @@ export class OutboxShuffle {
   /** Sequence number of the last message in the outbox, for any receiver. */
   #last = 0;
   #truncatedTo = 0;
-  /** The highest cut that any acknowledgement has reported. */
+  /** The highest backup cut number that any receiver has reported in an acknowledgement. */
   #cut: number | undefined;
   #truncation: ScheduledCall | undefined;
   /**

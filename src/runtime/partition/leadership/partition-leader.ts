@@ -380,7 +380,7 @@ export class PartitionLeader implements InvokerHost {
 
   findInTheWay(ids: readonly InvocationId[]): Promise<ReadonlySet<InvocationId>> {
     return findHoldersToSuspend(this.#options, ids).catch((error: unknown) => {
-      // As a fallback, the handlers suspend after their inactivity timeout.
+      // Preempt no handler. They still suspend after their inactivity timeout.
       if (!this.#isClosed) this.#options.logger.warn("Limits could not be asked", { error });
       return new Set();
     });
@@ -483,7 +483,8 @@ export class PartitionLeader implements InvokerHost {
    */
   #waitForCapacity(requested: Command, requestId: RequestId, onApplied?: () => void): boolean {
     const { waitingRequests } = this.#options.services;
-    // Clear `isFresh`: a retry of this request may reach the log while this copy waits.
+    // Clear `isFresh`, which claims that the invocation cannot exist yet. A retry of this request
+    // may reach the log while this copy waits.
     const command = requested.kind === "invoke" ? { ...requested, isFresh: undefined } : requested;
     const bytes = payloadBytesOf(command);
     if (bytes <= LARGE_BYTES || !waitingRequests.takeEvenIfOversized(bytes)) return false;

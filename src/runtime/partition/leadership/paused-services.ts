@@ -31,7 +31,8 @@ export class PausedServices {
       "service" in owner
         ? owner.service
         : await this.#store.readStored((state) => serviceOf(state, owner.invocationId));
-    // An unknown invocation gets the usual reply, unless no service is running at all.
+    // A request for an unknown invocation gets the usual reply, unless the pause still holds all
+    // services.
     if (service === undefined && this.released.size > 0) return;
     if (!this.#runs(service)) throw pausedRefusal(this.#store.partitionId, service);
   }
@@ -53,12 +54,13 @@ export class PausedServices {
       ),
       store.schedules.preload(all.flatMap((item) => ("scheduleId" in item ? item.scheduleId : []))),
     ]);
-    // Read each owner separately, since the cache may not hold all rows at once.
+    // Look up each item's service in a separate read, since the cache may not hold all rows at
+    // once.
     const owners = await Promise.all(
       all.map((item) => store.readStored((state) => ownerOf(state, item))),
     );
-    // Lease timers fire even for held calls, since calls of resumed services may wait for their
-    // slots.
+    // Timers of flow control leases fire even for paused services, since calls of resumed services
+    // may wait for those slots.
     return items.filter(({ kind }, index) => kind === "claims" || this.#runs(owners[index]));
   }
 
@@ -68,7 +70,8 @@ export class PausedServices {
 }
 
 /**
- * Most grants that are kept. Further invocations request their limits again when they are resumed.
+ * Maximum of remembered grants (admissions by a limit). Further invocations request admission again
+ * when they are resumed.
  */
 const UNUSED_GRANTS_MAX = 100_000;
 

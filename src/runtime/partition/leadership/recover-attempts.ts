@@ -15,8 +15,8 @@ const BUSY_POLLS_MAX = 120;
 const PAGE_ROWS = 256;
 const CAPACITY_POLL_MS = 100;
 /**
- * A pass also reads invocations whose queues are full, and has to put them back. To limit that
- * cost, the next pass waits 1 ms for every this many.
+ * A scan of the store also reads invocations for which the invoker has no capacity yet. To limit
+ * that waste, the next scan is delayed by 1 ms for every this many of them.
  */
 const PUT_BACK_PER_MS = 2;
 

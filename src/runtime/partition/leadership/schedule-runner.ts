@@ -135,7 +135,7 @@ export function planScheduleTurn(
   const revision = allows(sources.format, "read-firings") ? status.revision : undefined;
   const startsWaiting = mayStartWaiting(status) || undefined;
   const plan = startsWaiting ? NO_PLAN : planWake(status, nowMs, isStrict);
-  // A plan has one firing at most.
+  // A plan contains at most one due time at which the schedule makes its call.
   const [firing] = startsWaiting ? waiting : plan.firings;
   const callee = resolveCallee(sources, definition, firing?.dueMs);
   return { incarnation, callee, ...plan, isStrict, revision, startsWaiting };

@@ -22,7 +22,7 @@ export interface TimerQueueOptions {
 
 /** Number of timers loaded into memory. Later timers stay in the store until these have fired. */
 const WINDOW = 4_096;
-/** Most timers in one record. */
+/** Most timers that one log record fires. */
 const FIRE_MAX = 256;
 const RETRY_DELAY_MS = 20;
 /** Longest delay of a system timer. For later due times, the timer is re-armed. */

@@ -29,21 +29,24 @@ export interface WaitEdgesRequest {
 /** The outgoing edges of one invocation or group in the wait graph. */
 export interface WaitEdges {
   readonly id: InvocationId;
-  /** Limit levels at which it needs a slot to continue. */
+  /** The limit paths at which the invocation needs a concurrency slot to continue. */
   readonly levels: readonly string[];
-  /** Invocations whose end it waits for, or groups whose run it waits for. */
+  /**
+   * The invocations that must end, or the call groups that must run, before this waiter can
+   * continue.
+   */
   readonly next: readonly InvocationId[];
   readonly awaitsPermit?: boolean;
 }
 
 /** Most ids in all `next` lists of one response, divided evenly among the requested ids. */
 const NEXT_MAX = 10_000;
-/** Once a request has read this many entries, it opens no further journal. */
+/** Once a request has read this many journal entries, it opens no further journal. */
 const ENTRIES_MAX = 20_000;
 
 /**
- * Caches open calls by status. Each entry creates a new status, so the journal of an invocation
- * that only waits is read once.
+ * Caches an invocation's calls that have no result yet, keyed by its status object. Each journal
+ * entry replaces that object, so the journal of an invocation that only waits is read once.
  */
 const openCalls = new WeakMap<InvocationStatus, readonly OpenCall[]>();
 
@@ -75,7 +78,8 @@ interface Reader {
   readonly id: InvocationId;
   readonly budget: { entries: number };
   /**
-   * The future that the running handler reported it awaits. Handlers before protocol 7 report none.
+   * The future that the running handler last reported waiting for. Undefined for handlers before
+   * protocol version 7, which do not report it.
    */
   readonly awaitingOn: Future | undefined;
 }
@@ -92,7 +96,7 @@ function edgesOf(state: PartitionState, reader: Reader): Edges | undefined {
   if (status.kind === "inboxed") return queueEdges(state, id, status);
   if (status.kind !== "invoked" && status.kind !== "suspended") return undefined;
   const claims = status.metadata.hasClaims === true ? state.limits.claims.get(id) : undefined;
-  // A retry waits for its limits.
+  // The invocation's next attempt is queued at its limits, so it waits only for slots.
   if (claims?.awaited !== undefined) return { levels: neededLevels(state, id, status), next: [] };
   const future = status.kind === "suspended" ? status.awaiting : reader.awaitingOn;
   const completions = future && completionsOf(future);
@@ -101,7 +105,8 @@ function edgesOf(state: PartitionState, reader: Reader): Edges | undefined {
     completionId !== undefined && completions?.has(completionId) !== false;
   const permits = claims?.permits.filter(isAwaited) ?? [];
   const { scope } = status.metadata.target;
-  // The journal does not say whether an attach has inherited the scope.
+  // The journal does not say whether an attach command inherited the caller's scope, so follow both
+  // possible callees.
   const calleesOf = ({ calleeId, named }: OpenCall) =>
     named && scope !== undefined ? [calleeId, invocationIdOf({ ...named, scope })] : [calleeId];
   return {
@@ -125,8 +130,9 @@ function queueEdges(
   if (group !== undefined && group.mode !== "debounce" && group.mode !== "batch") {
     return { levels: [], next: [group.id] };
   }
-  // A call does not know the id of its debounce or batch run. But that run calls the same handler,
-  // so it usually needs the same levels and the same key.
+  // A debounced or batched call does not have the id of the invocation that will run for it. But
+  // that invocation calls the same handler, so it usually needs the same limit slots and the same
+  // key lock.
   const levels = group === undefined ? [] : neededLevels(state, id, status);
   const { target } = metadata;
   const owner = target.key === undefined ? undefined : state.objects.lock(instanceOf(target));
@@ -134,8 +140,9 @@ function queueEdges(
 }
 
 /**
- * Returns all levels that the next attempt needs, not only the level at which it is queued. It may
- * be queued in its scope behind calls that wait for its limit.
+ * Returns all limit paths at which an invocation's next attempt needs a slot, not only the path at
+ * which it is queued. The invocation may be queued at its scope's limit, behind calls that wait for
+ * its own limit.
  */
 function neededLevels(
   state: PartitionState,
@@ -143,7 +150,8 @@ function neededLevels(
   { metadata }: InvocationStatus,
 ): readonly string[] {
   const claims = metadata.hasClaims === true ? state.limits.claims.get(id) : undefined;
-  // The invocation may have freed the slots of its permits, and will then request them again.
+  // Include the limits of the invocation's permits: it may have freed their slots, and will then
+  // request them again.
   const paths = claims?.permits.map(({ path }) => path) ?? [];
   return [...new Set([...ownPaths(state.rules(), metadata), ...paths].flatMap(levelsOf))];
 }

@@ -20,15 +20,16 @@ const DEPTH_MAX = 32;
 /** Most invocations queried at one depth. */
 const WIDTH_MAX = 2_000;
 /**
- * Most levels whose holders are queried at one depth. Of each, `HOLDERS_MAX` holders are followed.
+ * Most limit paths whose slot holders are queried at one search depth. The search follows up to
+ * `HOLDERS_MAX` holders of each path.
  */
 const LEVELS_MAX = 20;
 const HOLDERS_MAX = 100;
 /** The search goes no deeper once this much time has passed. */
 const SEARCH_MS_MAX = 1_000;
 /**
- * Timeout per partition. A partition without a leader grants nothing, and must not delay the
- * results from other partitions.
+ * Timeout for querying one partition. A partition without a leader grants no slots anyway, and must
+ * not delay the results from other partitions.
  */
 const ANSWER_MS_MAX = 200;
 
@@ -41,9 +42,12 @@ export class WaitGraph {
   readonly #permitWaiters = new Set<InvocationId>();
   /** For each invocation or group, the invocations that wait for it. */
   readonly #waitersOf = new Map<InvocationId, InvocationId[]>();
-  /** For each level, the invocations that need one of its slots. */
+  /** For each limit path, the invocations that need one of its concurrency slots. */
   readonly #queuedAt = new Map<string, InvocationId[]>();
-  /** The holders of each level that a deep search has queried. Empty unless the level is full. */
+  /**
+   * The slot holders of each limit path that the search has queried. The list is empty if the path
+   * has free slots.
+   */
   readonly #holdersOf = new Map<string, readonly InvocationId[]>();
   readonly #dependents = new Map<string, ReadonlySet<InvocationId>>();
 
@@ -81,7 +85,7 @@ export class WaitGraph {
     return graph;
   }
 
-  /** The levels that the found invocations need. */
+  /** The limit paths at which the invocations in the graph need a slot. */
   get levels(): readonly string[] {
     return [...this.#queuedAt.keys()];
   }
@@ -105,7 +109,8 @@ export class WaitGraph {
       for (const each of dependents) {
         for (const waiter of this.#waitersOf.get(each) ?? []) dependents.add(waiter);
       }
-      // Another level is blocked too if all of its holders depend on this level.
+      // Another limit is blocked too if all holders of its slots wait, directly or indirectly, for
+      // a slot of this limit.
       blocked = [...others].flatMap(([other, holders]) =>
         holders.every((holder) => dependents.has(holder)) ? other : [],
       );
@@ -145,7 +150,10 @@ function append<Key>(lists: Map<Key, InvocationId[]>, key: Key, id: InvocationId
   else list.push(id);
 }
 
-/** Queries an inspector for a list. Returns an empty list if no leader responds. */
+/**
+ * Sends a query to a partition's leader, and returns the list in the response. Returns an empty
+ * list if no leader responds.
+ */
 export async function queryLeaderForList<Item>(
   { inspect }: Pick<WaitSearchServices, "inspect">,
   query: { readonly partitionId: number; readonly name: string; readonly request: unknown },

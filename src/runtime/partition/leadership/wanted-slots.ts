@@ -18,16 +18,16 @@ import {
 const WANTED_SLOTS = "limits.wanted-slots";
 const SPENT_BUDGETS = "limits.spent-budgets";
 /**
- * Minimum time between a partition's deep searches, since finding the holders of a level may read
- * many tickets.
+ * Minimum time between a partition's deep searches of the wait graph. They also follow the holders
+ * of limit slots, and finding those may read many rows.
  */
 const DEEP_PAUSE_MS = 2_000;
 const deepSearchAtMs = new WeakMap<PartitionStore, number>();
 
-/** A level, with the number of tickets that wait there. */
+/** A limit path, with the number of calls and permits that are queued there. */
 type Wanted = readonly [level: string, waiting: number];
 
-/** Returns those of the given levels that have run out of slots. */
+/** Returns those of the given limit paths that have no free slot, each with its queue length. */
 const inspectWantedSlots: Inspector = ({ read }, levels) =>
   read(({ limits }): readonly Wanted[] => {
     return (levels as readonly string[])
@@ -35,7 +35,7 @@ const inspectWantedSlots: Inspector = ({ read }, levels) =>
       .map((level) => [level, limits.order.waitingAt(level)]);
   });
 
-/** Returns those of the given levels at which calls wait for the next period of a budget. */
+/** Returns those of the given limit paths at which calls wait for a spent budget to reset. */
 const inspectSpentBudgets: Inspector = ({ read }, levels) =>
   read(({ limits: { blocks, order } }) =>
     (levels as readonly string[]).filter((level) =>
@@ -96,8 +96,8 @@ export async function findHoldersToSuspend(
 }
 
 /**
- * Returns the levels at which suspending would free a slot. A suspended invocation keeps its
- * permits, and any slots that a rule holds until the invocation ends.
+ * Returns the limit paths at which suspending this invocation would free a slot. A suspended
+ * invocation keeps its permits, and any slots that a rule holds until the invocation ends.
  */
 function freedBySuspension(state: PartitionState, id: InvocationId): readonly string[] {
   const status = state.invocations.get(id);

@@ -27,8 +27,8 @@ export type CallDependency =
  */
 interface Activity {
   /**
-   * Completes the sentence "The call …". It has no user text, since health shows it without a
-   * token.
+   * The activity in words, which complete the sentence "The call …". It contains no user data,
+   * since the health report shows it without authentication.
    */
   readonly doing: string;
   /** True if the call is working, or the invoker is about to run it. */
@@ -61,8 +61,8 @@ export interface CallContext {
 }
 
 /**
- * Attempts after which a call counts as failing. One failure means little, and the next attempt may
- * take as long as a step does.
+ * Number of attempts after which a call counts as failing. A single failure means little, and the
+ * next attempt may run for as long as a step takes.
  */
 const FAILING_ATTEMPTS = 3;
 const NEEDS_MAX = 20;

@@ -12,8 +12,8 @@ export interface GroupWaiter {
 
 export interface GroupWait {
   /**
-   * The call that runs, or will run, on behalf of this call or ahead of it. Undefined for an open
-   * batch.
+   * The invocation that runs, or will run, on behalf of the waiting call or ahead of it. Undefined
+   * while a batch is still collecting calls.
    */
   readonly runner: InvocationId | undefined;
   /**
@@ -22,7 +22,7 @@ export interface GroupWait {
   readonly dueMs: number | undefined;
 }
 
-/** Most rows that are searched for the runs of one debounce or batch. */
+/** Most rows to scan when looking for the closed runs of one debounce or batch group. */
 const RUNS_MAX = 200;
 
 /**
@@ -50,8 +50,8 @@ export async function readGroupWaits(
 }
 
 /**
- * Yields a group's row, then the rows with the same partition key. A debounce or batch moves to
- * such a separate row when it closes.
+ * Yields a call group's row, then the group rows with the same partition key. When a debounce or
+ * batch stops collecting calls, it moves to such a separate row.
  */
 async function* rowsOf(
   coordinator: CoordinatorReader,

@@ -35,7 +35,10 @@ const GRANTS = "limits.grants";
 const TICKET_GRANTS = "limits.ticket-grants";
 const DIRECT_GRANTS = "limits.direct-grants";
 const GROUP_WAITS = "limits.group-places";
-/** The timeout is short, because the results only enrich a view or are requested again soon. */
+/**
+ * Timeout for querying a partition. It is short, because the results only add detail to a view, or
+ * are requested again soon.
+ */
 const TIMEOUT_MS = 300;
 /** Most tickets that a coordinator reads for one query about holders, over all its levels. */
 const ROWS_MAX = 10_000;
@@ -43,7 +46,7 @@ const ROWS_MAX = 10_000;
 interface GrantQuery {
   readonly levels: readonly string[];
   readonly grantsMax: number;
-  /** Omits the levels that have enough slots for all their calls. */
+  /** If true, omits the limit paths at which no call waits for a slot. */
   readonly onlyFull?: boolean;
 }
 
@@ -145,7 +148,10 @@ export async function queryHolders(
   return new Map(found.map(([level, grants]) => [level, holdersOf(grants)]));
 }
 
-/** Yields every slot that is held. Yields no page unless the rules use fair turns. */
+/**
+ * Yields every concurrency slot that is held in the cluster, page by page. Yields nothing unless
+ * the rules use fair queueing.
+ */
 export async function* scanHolders(
   partitions: LimitCoordinators,
 ): AsyncIterable<readonly LimitHolderRow[]> {
@@ -170,7 +176,10 @@ export async function* scanHolders(
   }
 }
 
-/** Describes a holder. A grant that has not reached the call yet counts as an ordinary slot. */
+/**
+ * Converts a slot holder to its API form. If the call has not received the grant yet, its kind is
+ * reported as `slot`.
+ */
 function holderOf({ number, sinceMs }: SlotGrant, { id, target, holds }: CallStatus) {
   const { kind = "slot", leaseUntilMs } = holds.find((held) => held.number === number) ?? {};
   return {

@@ -29,7 +29,10 @@ export interface UsagePage<Row> {
 export type CoordinatorReader = Pick<InspectedPartition, "read" | "tables">;
 
 const PAGE_ROWS = 2_000;
-/** An older listing belongs to a scan that was abandoned or is slow, and is rebuilt. */
+/**
+ * Maximum age of a cached list of limit paths. An older list belongs to a scan that was abandoned
+ * or is slow, and is rebuilt.
+ */
 const LISTING_MS_MAX = 30_000;
 
 /** The levels that have slots or waiting tickets, as of the start of a scan. */
@@ -44,8 +47,8 @@ interface Listing {
 const listings = new WeakMap<object, Listing>();
 
 /**
- * Reads a page of the levels in use. A level is in use if it has taken slots or waiting tickets,
- * which are in memory, or a meter.
+ * Reads a page of usage for the limit paths that are in use. A path is in use if it has taken slots
+ * or queued calls, which are in memory, or a stored meter of its rates and budgets.
  */
 export async function readLevels(
   coordinator: CoordinatorReader,
@@ -117,8 +120,8 @@ function levelUse(
       : [...blocks, ...limits.order.tagBlocksAt(path)].flatMap(
           (name) => limits.blocks.get(name) ?? [],
         );
-  // A block caused by placeholders is no shortage at this level: those calls wait for their next
-  // limit.
+  // Ignore a block caused by placeholders (slots reserved for calls that wait at another limit):
+  // this limit itself is not short of capacity.
   const block = lacks.find((each) => each.cause === "budget" || !isTagBlock(each));
   const resets = lacks.flatMap(({ cause, untilMs }) => (cause === "budget" && untilMs) || []);
   const backOff = backOffOf(reading);

@@ -15,11 +15,14 @@ const HISTORY_STEPS = 90;
  */
 export const HISTORY_RULES_MAX = 100;
 const HISTORY = "limits.history";
-/** Sampling takes about a fiftieth of the time, but rests for at most a minute. */
+/**
+ * Pauses between samples, so that sampling takes about 2 % of the time. A pause lasts at most a
+ * minute.
+ */
 const PACE = { restMsMin: HISTORY_STEP_MS / 2, restFactor: 50, restMsMax: 60_000 };
-/** A level that has been backing off for this long is a problem for operators. */
+/** A limit that has been backing off for this long is reported to operators. */
 const BACK_OFF_MS_MAX = 600_000;
-/** Most levels that one condition names. */
+/** Most limit paths that one health condition lists. */
 const NAMED_MAX = 5;
 
 interface Sample {
@@ -38,9 +41,12 @@ export class LimitWatch {
   readonly #sampler: Sampler;
   /** Usage by rule of all levels that this node coordinates, as of the last sample. */
   uses: readonly RuleUse[] = [];
-  /** Some of the levels that have been backing off for too long. */
+  /** Some of the limit paths that have been backing off for too long. */
   stuck: readonly string[] = [];
-  /** Some of the levels at which calls wait for a budget, each with its time of reset. */
+  /**
+   * Some of the limit paths at which calls wait for a spent budget, each with the time when the
+   * budget resets.
+   */
   spent: readonly string[] = [];
 
   readonly inspectors: Readonly<Record<string, Inspector>> = {
@@ -134,8 +140,8 @@ function addUse(rules: Map<string, Series>, { pattern, waiting, amounts }: RuleU
 }
 
 /**
- * Returns true if a level has been backing off for too long. Time counts only while the level is
- * closed, since no call may have tried after it reopened.
+ * Returns true if a limit has been backing off for too long. Time after the last back-off pause
+ * does not count, since possibly no call has been tried since.
  */
 function isStuck({ back_off }: LevelUse, nowMs: number): boolean {
   if (back_off === null) return false;

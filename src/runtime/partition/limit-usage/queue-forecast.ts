@@ -29,8 +29,8 @@ interface Sibling {
 class Siblings {
   readonly all: readonly Sibling[];
   /**
-   * Running sums per index: the tickets of all earlier siblings, and the weights from that sibling
-   * on.
+   * Running sums by index in `all`: the number of tickets queued at all earlier siblings, and the
+   * total weight of that sibling and all later siblings.
    */
   readonly #waitingBefore = [0];
   readonly #weightFrom: number[] = [];
@@ -46,8 +46,8 @@ class Siblings {
   }
 
   /**
-   * Returns how many tickets all siblings are granted while a sibling of weight 1 is served
-   * `rounds` times.
+   * Returns the total number of tickets that these sibling queues are granted while a queue of
+   * weight 1 is served `rounds` times.
    */
   servedIn(rounds: number): number {
     let [low, high] = [0, this.all.length];
@@ -63,11 +63,14 @@ class Siblings {
 
 interface Tree {
   /**
-   * The children of each node. Their counts exclude deferred tickets, which all other tickets
-   * overtake.
+   * The children of each node in the queue tree. Their counts exclude tickets that are deferred to
+   * a budget's next period, which all other tickets overtake.
    */
   readonly children: ReadonlyMap<string, Siblings>;
-  /** Number of deferred tickets at or below each node. */
+  /**
+   * For each node of the queue tree, the number of tickets at or below it that are deferred to a
+   * budget's next period.
+   */
   readonly deferred: ReadonlyMap<string, number>;
 }
 
@@ -100,7 +103,10 @@ export class QueueForecast {
     if (!isFresh) trees.set(nodes, { tree: this.#tree, atMs: nowMs });
   }
 
-  /** The position of a ticket at each level of its path, from the top; 1 is next. */
+  /**
+   * Returns a waiting ticket's queue position at each prefix of its limit path, shortest prefix
+   * first. Position 1 is served next.
+   */
   positionsOf({ lane: queue, number }: QueuePosition): readonly number[] {
     const row = this.#state.limits.nodes.get(queue);
     const { first = number, last = number } = row?.lane ?? {};
@@ -108,7 +114,8 @@ export class QueueForecast {
     const density = last === first ? 0 : ((row?.waiting ?? 1) - 1) / (last - first);
     let position = 1 + Math.max(0, number - first) * density;
     const names = levelsOf(queue);
-    // A deferred ticket goes ahead of other tickets when the next period begins.
+    // A ticket that was deferred for lack of budget goes ahead of other tickets when the budget's
+    // next period begins.
     if (isDeferred(queue)) return levelsOf(pathOfNode(queue)).map(() => Math.round(position));
     const positions: number[] = [];
     for (let depth = names.length - 1; depth > 1; depth--) {
@@ -121,7 +128,10 @@ export class QueueForecast {
     return positions;
   }
 
-  /** Adds the tickets that other priorities have at the level of a node. */
+  /**
+   * Adds to a queue position the tickets of other priority classes that are served first at the
+   * same limit path.
+   */
   #withClasses([root = "", own = ""]: readonly string[], node: string, position: number): number {
     const rounds = position / this.#weightOf(own);
     let sum = position;
@@ -154,7 +164,10 @@ export class QueueForecast {
     return { children: new Map(sorted), deferred };
   }
 
-  /** Returns true if a key's budget is spent. Such a key takes no share from its siblings. */
+  /**
+   * Returns true if the limit key of this queue node has spent its budget. Such a key takes no
+   * share from its sibling keys.
+   */
   #isSpent(name: string): boolean {
     const components = name.split("/");
     if (components.length < 3 || components.includes(PATH_END_MARK)) return false;

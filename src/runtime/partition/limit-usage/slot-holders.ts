@@ -12,8 +12,8 @@ export interface SlotGrant {
   readonly path: string;
   readonly levels: readonly string[];
   /**
-   * `number` and `sinceMs` are missing if the call started without a ticket, before its scope had a
-   * rule.
+   * The number of the ticket (the call's request to the limit). It is missing, like `sinceMs`, if
+   * the call started without a ticket, before its scope had a rule.
    */
   readonly number?: number;
   readonly sinceMs?: number;
@@ -66,8 +66,8 @@ export async function readGrants(
     if (isDone() || !name.startsWith(`${level}/`) || rows++ >= rowsMax) break;
     take(grantOf(row));
   }
-  // The calls of a scope live in its coordinator partition, and their ids start with the same
-  // partition key.
+  // A scope's calls are stored in the partition that coordinates the scope's limit, and their ids
+  // start with the same partition key.
   const key = partitionKeyOf(coordinatorOf(level));
   let after: InvocationId | undefined = coordinatorOf(level);
   for (rows = 0; after !== undefined && !isDone() && rows < rowsMax; rows += PAGE_ROWS) {

@@ -26,8 +26,8 @@ export interface Stall {
   readonly oldest: { readonly id: InvocationId; readonly target: InvocationTarget };
   readonly holderCount: number;
   /**
-   * The first few holders, each with the call that it waits for. A holder that has ended has no
-   * status.
+   * The first few slot holders, each with the call that it waits for. For a holder that has ended,
+   * `call` is undefined.
    */
   readonly holders: readonly StalledHolder[];
 }
@@ -59,7 +59,10 @@ const STALLS_MAX = 10;
 const NAMED_HOLDERS_MAX = 3;
 /** Most levels, and most groups, that one round examines. The next round continues after them. */
 const CANDIDATES_MAX = 200;
-/** A level with more holders than are remembered is searched again after this long. */
+/**
+ * If a limit has more slot holders than a search remembers, the search result is reused for this
+ * long.
+ */
 const REUSE_MS = 60_000;
 
 /**
@@ -70,8 +73,8 @@ export class StallSearch {
   readonly #partitions: PartitionInspection;
   readonly #coordinator: CoordinatorReader;
   /**
-   * The last search for the holders of each full level. A level with a recent grant is skipped for
-   * a while.
+   * For each limit without free slots, the result of the last search for its slot holders. A limit
+   * that granted a slot recently is skipped for a while.
    */
   #searched = new Map<string, LevelGrants & { readonly atMs: number }>();
   readonly #after = { limit: "", group: 0 };
@@ -143,7 +146,10 @@ export class StallSearch {
     return found;
   }
 
-  /** Counts all groups, and returns some of those in which calls wait for a run that has begun. */
+  /**
+   * Counts all call groups, and returns some of those in which calls are queued behind an
+   * invocation that has already started.
+   */
   async #busyGroups(nowMs: number, known: ReadonlyMap<string, Stall>): Promise<Candidate[]> {
     const uses = new Map<string, GroupUse>();
     const candidates: Candidate[] = [];
@@ -200,7 +206,8 @@ function longFullLevels(state: PartitionState, nowMs: number): ReadonlyMap<strin
   const oldest = full.length === 0 ? undefined : oldestByLevel(state);
   const long = full.filter(({ path }) => {
     const sinceMs = oldest?.get(path);
-    // If rules refuse calls that wait too long, a stalled level may have no old call.
+    // If a rule refuses calls that wait too long, even a stalled limit may have no old call in its
+    // queue.
     const refuses = ({ limits }: LimitLevel) =>
       limits.maxWaitMs !== undefined || limits.dropsOldest;
     if (sinceMs === undefined) return false;

@@ -28,7 +28,9 @@ export class StallWatch {
     [STALLS]: async ({ partitionId }) => this.#searches.get(partitionId)?.search.stalls ?? [],
   };
 
-  /** @param hasGroups whether a registered handler combines calls */
+  /**
+   * @param hasGroups whether any registered handler uses call groups (debounce, batch or singleton)
+   */
   constructor(host: PartitionHost, clock: Clock, hasGroups: () => boolean) {
     this.#host = host;
     this.#hasGroups = hasGroups;

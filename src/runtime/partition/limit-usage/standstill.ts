@@ -22,7 +22,10 @@ import { queryTicketPositions } from "./limit-queries.ts";
 export const STALL_MS = 300_000;
 /** Most holders of one level that are examined. */
 export const HOLDERS_MAX = 200;
-/** If none of this many calls makes progress, the search assumes that the rest are stalled too. */
+/**
+ * Most calls to examine. If none of them makes progress, the search assumes that the rest are
+ * stalled too.
+ */
 const CALLS_MAX = 1_000;
 
 /**
@@ -66,8 +69,8 @@ function moves(call: CallStatus, nowMs: number, isUnderPermit: boolean): boolean
 }
 
 /**
- * Returns the calls on which these needs depend, or undefined if any need will be met by time
- * alone.
+ * Returns the calls that must make progress to resolve these dependencies, or undefined if any
+ * dependency will resolve with time alone.
  */
 async function callsBehind(
   partitions: PartitionInspection,
@@ -83,11 +86,13 @@ async function callsBehind(
   }
   const tickets = needs.flatMap((need) => (need.kind === "ticket" ? need.ticket : []));
   const positions = await queryTicketPositions(partitions, tickets);
-  // A call that placeholders hold back waits for whichever level of its limit is full.
+  // A call may be held back by placeholders (slots reserved for earlier calls with the same limit).
+  // It then waits for whichever prefix of its limit path is full.
   const wanted: (readonly string[])[] = [];
   for (const ticket of tickets) {
     const position = positions.get(ticketName(ticket));
-    // A budget reset is like a timer: under a permit, it counts as progress only if it is due soon.
+    // Waiting for a budget to reset is like waiting for a timer: in a call that holds a permit, it
+    // counts as progress only if the reset is due soon.
     if (isUnderPermit && Date.parse(position?.resets_at ?? "") - nowMs >= STALL_MS) continue;
     if (position?.held_in !== undefined) wanted.push(levelsOf(position.path));
     else if (position?.cause === "concurrency") wanted.push([position.path]);
@@ -97,8 +102,8 @@ async function callsBehind(
   const full = await queryGrants(partitions, query);
   if (!wanted.every((levels) => levels.some((level) => full.has(level)))) return undefined;
   for (const { grants, newestMs } of full.values()) {
-    // If the holders are stored behind a long queue, none may be found here. The level's
-    // coordinator searches further, and reports that stall itself.
+    // The query may find no slot holders if their rows are stored behind a long queue. That limit's
+    // coordinator partition scans further, and reports the stall itself.
     if (grants.length === 0 || nowMs - newestMs < STALL_MS) return undefined;
     ids.push(...grants.map(({ invocationId }) => invocationId));
   }

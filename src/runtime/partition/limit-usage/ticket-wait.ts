@@ -81,8 +81,9 @@ export function estimateTicketWait(
 }
 
 /**
- * Describes the wait of a call that placeholders hold back; otherwise returns undefined. While its
- * scope has a free slot, such a call really waits for the limit that it requests next.
+ * Describes the wait of a call that is held back by placeholders (slots reserved for earlier calls
+ * with the same limit), or returns undefined for any other call. While its scope has a free slot,
+ * such a call really waits for the limit that it requests next.
  */
 function behindPlaceholders(
   context: ForecastContext,
@@ -120,7 +121,8 @@ function delaysAt(
     const untilMs = rateAllowsAtMs(reading, rate, position, neededOf(ticket.charge, rate));
     delays.push({ level, cause: "rate", allows: printRate(rate), untilMs });
   }
-  // With less than 1 % left, the block of a budget also stops the calls that would still fit.
+  // A budget with less than 1 % left blocks all calls until it resets, even those that would still
+  // fit.
   const spent = context.state.limits.blocks.get(blockName(level.path, "budget"));
   for (const budget of ticket.mayOverspend === true ? [] : level.limits.budgets) {
     const fitsMs = budgetAllowsAtMs(reading, budget, position, neededOf(ticket.charge, budget));
@@ -129,7 +131,8 @@ function delaysAt(
     const untilMs = Math.max(fitsMs, isSpent ? resetsAtMs : 0);
     delays.push({ level, cause: "budget", allows: printBudget(budget), untilMs, resetsAtMs });
   }
-  // Whether the back-off lets more calls through depends on the outcome of the first calls.
+  // During a back-off, only the first few calls have a predictable start: the outcome of those
+  // calls decides whether more are admitted.
   const backOff = backOffOf(reading);
   if (backOff !== undefined) {
     const isNext = position <= backOff.allowance;
@@ -157,7 +160,8 @@ function rateAllowsAtMs(reading: MeterReading, rate: Rate, position: number, cos
     if (excess > 0) freeMs = returnsAtMs;
     excess -= returned;
   }
-  // The remaining units are granted to calls that are about to start, and return one period later.
+  // The rest of the rate goes to calls that are about to start, and becomes available again one
+  // period later.
   if (excess > 0) freeMs = reading.nowMs + periodMs;
   return Math.max(pacedMs, freeMs + periods * periodMs);
 }

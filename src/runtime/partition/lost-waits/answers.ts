@@ -12,7 +12,8 @@ import type { PartitionTables } from "#runtime/partition-store/index";
 import { type CallWait, receiverNameOf, receiverNameOfSink } from "./wait.ts";
 
 /**
- * Returns the waits whose callee in this partition has no sink for them, and so will not respond.
+ * Returns the waits whose callee in this partition does not list the caller as waiting for its
+ * result, and so will never respond.
  */
 export async function filterUnknownToCallee(
   tables: PartitionTables,
@@ -40,7 +41,8 @@ export async function filterNotInTransit(
   waits: readonly CallWait[],
 ): Promise<readonly CallWait[]> {
   const rest = new Map(waits.map((wait) => [receiverNameOf(wait), wait]));
-  // Read sink pages before the outbox, which is the order in which responses pass through them.
+  // Read the stored pages of waiting callers before the outbox, since responses pass through them
+  // in this order.
   for await (const sinks of tables.sinkPages()) {
     for (const sink of sinks) rest.delete(receiverNameOfSink(sink) ?? "");
   }

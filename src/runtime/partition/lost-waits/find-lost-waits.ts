@@ -36,7 +36,8 @@ export async function* findLostWaits(
     for await (const { waits, next } of pagesOf(inspection, partitionId)) {
       // Partitions split the key space evenly and in order, so the key shows the overall progress.
       if (next !== undefined) onProgress(partitionKeyHigh32(next) / 2 ** 32);
-      // Nearly all waits are known to their callees, so this leaves few suspects.
+      // Nearly all callees list their waiting callers, so few waits remain suspect after this
+      // filter.
       suspects.push(...(await askCallees(inspection, WAITS_UNKNOWN, waits)));
       if (suspects.length < CHECKED_MAX) continue;
       yield* await confirm(inspection, partitionId, suspects);

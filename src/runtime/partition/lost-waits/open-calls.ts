@@ -14,7 +14,7 @@ import { type CallSubject, invocationIdOf } from "#runtime/calls/call-subject";
 import type { CallWait } from "./wait.ts";
 
 export interface OpenCall extends Pick<CallWait, "completionId" | "calleeId"> {
-  /** The target of an attach that was named without a scope. */
+  /** The target of an attach command, if the handler gave it by name and without a scope. */
   readonly named?: CallSubject | undefined;
 }
 
@@ -31,7 +31,10 @@ export class OpenCallSearch {
   readonly #answered = new Set<number>();
   readonly #calleeIds = new Map<number, string>();
 
-  /** @param awaited only these completions; the search empties the set */
+  /**
+   * @param awaited restricts the search to these completion ids. The search removes ids from this
+   *   set.
+   */
   constructor(awaited?: Set<number>) {
     this.#awaited = awaited;
   }
@@ -61,7 +64,8 @@ function readCall(
   calleeIds: ReadonlyMap<number, string>,
 ): OpenCall | undefined {
   const command = decodeCommand(type, body);
-  // The handler waits for a limit or a stream, not for another invocation.
+  // This call goes to a built-in service for limits or streams, so the handler does not wait for
+  // another invocation.
   if (command?.kind === "call" && isInvocationless(command.request.service)) return undefined;
   let calleeId: InvocationId | undefined;
   if (command?.kind === "call") calleeId = idOf(calleeIds.get(command.invocationIdCompletionId));

@@ -80,7 +80,8 @@ async function waitsOf(
   const status = decode(statusCodec, stored);
   const started = startedOf(status);
   if (started === undefined) return [];
-  // A suspended invocation records what it awaits. Any other may come to await any of its calls.
+  // A suspended invocation records which results it awaits. For any other invocation, check all
+  // calls without a result, since it may await them later.
   const awaited = status.kind === "suspended" ? completionsOf(status.awaiting) : undefined;
   if (awaited?.size === 0) return [];
   const callerId = invocationIdFromBytes(id);
@@ -88,8 +89,8 @@ async function waitsOf(
   const waits: CallWait[] = [];
   for (const { named, ...call } of await unansweredCalls(tables.latestEntries(id), awaited)) {
     const wait = { callerId, ...started, ...call };
-    // The journal does not say whether an attach inherited the scope. If it did, its callee is in
-    // this partition and has a sink for it.
+    // The journal does not say whether an attach command inherited the caller's scope. If it did,
+    // the callee is in this partition and lists the caller as waiting.
     const inScope = scope && named && { ...wait, calleeId: invocationIdOf({ ...named, scope }) };
     waits.push(
       inScope && (await filterUnknownToCallee(tables, [inScope])).length === 0 ? inScope : wait,

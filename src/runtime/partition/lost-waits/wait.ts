@@ -3,7 +3,7 @@ import type { InvocationId, ResponseSink } from "#core/model/index";
 /** A journal entry that still waits for its result from another invocation. */
 export interface CallWait {
   readonly callerId: InvocationId;
-  /** Identifies the run of the caller. */
+  /** Distinguishes the calling invocation from a later invocation with the same id. */
   readonly incarnation: number;
   /** Length of the caller's journal. Any progress of the caller increases it. */
   readonly journalLength: number;
@@ -23,8 +23,8 @@ export function receiverNameOf({
 }
 
 /**
- * Returns the `receiverNameOf` name of a sink, or undefined if it is a client or refers to a page
- * of sinks.
+ * Returns the `receiverNameOf` name for a response sink (a waiting caller), or undefined if the
+ * sink is an external client or refers to a page of further sinks.
  */
 export function receiverNameOfSink(sink: ResponseSink): string | undefined {
   if (sink.kind !== "invocation") return undefined;

@@ -2,7 +2,7 @@ import type { InvocationId } from "#core/model/index";
 import type { PartitionClient } from "../client.ts";
 import { type InvocationProgress, type KnownProgress, progressMarkOf } from "./progress.ts";
 
-/** The next update that an `ProgressFollower` returns. */
+/** An update that `ProgressFollower.next` returns. */
 export type ProgressUpdate =
   | {
       readonly kind: "progress";
@@ -12,7 +12,7 @@ export type ProgressUpdate =
     }
   /** The invocation does not exist, or no longer exists. */
   | { readonly kind: "gone" }
-  /** Another run has taken the id, so earlier updates do not apply to it. */
+  /** A new invocation has reused the id, so earlier updates do not apply to it. */
   | { readonly kind: "replaced" };
 
 /** Follows the progress of one invocation, and remembers how much it has received. */
@@ -34,7 +34,8 @@ export class ProgressFollower {
   /** Waits for the next update. Rejects with `REQUEST_ABORTED` when the signal aborts. */
   async next(signal: AbortSignal): Promise<ProgressUpdate> {
     const before = this.#known;
-    // A completed invocation will not change again, so clear the mark to get an immediate reply.
+    // A completed invocation will not change again. Omit the last seen state, so that the leader
+    // replies immediately instead of waiting for a change.
     const mark = before.mark === "completed" ? undefined : before.mark;
     const request = { invocationId: this.#id, known: { ...before, mark } };
     const progress = await this.#partitions.progress(request, signal);

@@ -14,11 +14,14 @@ import type { InvokerStatus } from "#runtime/invoker/index";
 
 /** The progress that a caller has already received. */
 export interface KnownProgress {
-  /** The run that the caller follows; undefined if it has seen nothing yet. */
+  /**
+   * Distinguishes the followed invocation from others with the same id. Undefined if the caller has
+   * received no progress yet.
+   */
   readonly incarnation: number | undefined;
   /** Number of journal entries that the caller has. */
   readonly entryCount: number;
-  /** `progressMarkOf` of the last progress that the caller received. */
+  /** A token for the last state that the caller received; see `progressMarkOf`. */
   readonly mark: string | undefined;
 }
 
@@ -39,7 +42,8 @@ export type ProgressState = Exclude<RestateStatus, "ready">;
 export interface InvocationProgress {
   readonly target: InvocationTarget;
   /**
-   * Log index at which it was accepted, which distinguishes it from a later run with the same id.
+   * Log index at which the invocation was accepted, which distinguishes it from a later invocation
+   * with the same id.
    */
   readonly incarnation: number;
   readonly createdAtMs: number;

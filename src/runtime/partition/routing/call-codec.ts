@@ -40,7 +40,10 @@ import { streamBatchFields } from "#core/records/stream-codec";
 import type { CommandOf } from "#core/state-machine/index";
 import type { DeploymentChoice, PartitionRequest, ScheduleRequest } from "../client.ts";
 
-/** Services of every node that holds partitions, besides those of `LEADER_QUERIES`. */
+/**
+ * Names of the RPC services that every node with partitions offers, besides those in
+ * `LEADER_QUERIES`.
+ */
 export const PARTITION_SERVICES = {
   request: "partition.request",
   deliver: "partition.deliver",
@@ -64,7 +67,9 @@ export interface Delivery {
 /** The response to a delivery. If `isApplied` is false, the messages may or may not be applied. */
 export interface DeliveryAnswer {
   readonly isApplied: boolean;
-  /** The receiver's latest cut. */
+  /**
+   * Number of the receiving partition's latest backup cut (a consistent point across partitions).
+   */
   readonly cut?: number | undefined;
 }
 

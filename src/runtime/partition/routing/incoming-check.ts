@@ -10,7 +10,7 @@ import type { PartitionRequest } from "../client.ts";
 import { requestKindOf } from "../rpc/request-kinds.ts";
 
 const INVOCATION_ID = /^inv_1[0-9A-Za-z]{33}$/;
-/** Notifications have higher types. */
+/** Upper bound of the message types of journal commands. Notifications have higher types. */
 const COMMAND_TYPE_MAX = 0x8000;
 
 /** Checks messages of another partition; throws `WireFormatError`. */

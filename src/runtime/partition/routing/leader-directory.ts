@@ -68,7 +68,10 @@ export class LeaderDirectory {
     for (const resolve of waiters) resolve();
   }
 
-  /** Wakes the waiting requests of all partitions, when there is nothing left to wait for. */
+  /**
+   * Wakes the requests that wait for a leader in any partition. The router calls this when it
+   * closes.
+   */
   wakeAll(): void {
     for (const partitionId of [...this.#waiters.keys()]) this.wake(partitionId);
   }

@@ -32,7 +32,10 @@ export interface LeaderOperation<T> {
   readonly leaderTimeoutMs?: number | undefined;
   /** Aborts the operation. `run` then rejects with `REQUEST_ABORTED`. */
   readonly signal?: AbortSignal | undefined;
-  /** Abandons the operation when this caller leaves, but only after a leader has accepted it. */
+  /**
+   * The client that waits for the result. If it disconnects, the operation is abandoned, but only
+   * after a leader has accepted it.
+   */
   readonly caller?: Caller | undefined;
   /** Payload size, set only for a new call. Only new calls are refused when too much is waiting. */
   readonly callBytes?: number | undefined;
@@ -53,12 +56,15 @@ export interface LeaderRouteOptions {
 const LEADER_WAIT_MS = 30_000;
 const RETRY_DELAY_MS = 50;
 /**
- * Longest retry delays. A local replica reports a new leader; without one, the node must poll more
- * often.
+ * Longest delays between retries. A node with a local replica is notified of a new leader; a node
+ * without a replica must poll, and uses the shorter delay.
  */
 const RETRY_DELAY_MAX_MS = 1_000;
 const POLL_DELAY_MAX_MS = 250;
-/** A try that lasted this long counts as accepted by a leader that has since been lost. */
+/**
+ * If a failed try lasted this long, assume that a leader had accepted the operation and was then
+ * lost.
+ */
 const TAKEN_MS = 2_000;
 
 /** The try did not reach a leader. */
@@ -99,7 +105,8 @@ export class LeaderRoute {
     let giveUpAtMs = clock.monotonicMs() + timeoutMs;
     let delayMs = RETRY_DELAY_MS;
     let isDoubtful = task.isRepeated === true;
-    // A leader with a full disk marks every new call as repeated, although it still leads.
+    // A leader with a full disk responds "not leader" although it still leads, which makes every
+    // new call look like a retry. Count such a call as new.
     let isNew = !isDoubtful || this.#options.processor(partitionId)?.isLeader === true;
     for (;;) {
       if (task.signal?.aborted === true) throw aborted();
@@ -123,8 +130,8 @@ export class LeaderRoute {
       try {
         answer = await this.#tryNode(task, node);
       } catch (error) {
-        // A refusal does not say whether the earlier try took effect, so retry until there is a
-        // reply.
+        // If an earlier try may have taken effect, this refusal does not settle the outcome, so
+        // retry until there is a reply.
         if (!isDoubtful || !NOT_ACCEPTED.some((code) => hasCode(error, code))) throw error;
         if (this.#options.isClosed() || clock.monotonicMs() > giveUpAtMs) {
           throw doubtful(partitionId, error as ServerError);
@@ -243,7 +250,8 @@ function unavailable({
   partitionId,
   leaderTimeoutMs: timeoutMs,
 }: Omit<LeaderOperation<unknown>, "codec">): ServerError {
-  // A leader that does not know a kind of query responds that it does not lead.
+  // A leader of an earlier version also responds "not leader" to a kind of query that it does not
+  // support.
   const other =
     timeoutMs === undefined ? "" : ", or one of an earlier version that cannot answer this";
   const text = `Partition ${partitionId} has no leader${other}`;

@@ -14,7 +14,8 @@ const CALL_BYTES = 4 * 1024;
 interface Waiting {
   bytes: number;
   /**
-   * Start times of the first and the latest wait. Calls wait in short steps, and retry in between.
+   * Start times of the first and the latest wait for this partition's leader. Calls wait in short
+   * intervals, and retry in between.
    */
   readonly firstAtMs: number;
   lastAtMs: number;
@@ -37,7 +38,10 @@ export class LeaderWaits {
     return !isFull && this.#bytes < NODE_BYTES_MAX;
   }
 
-  /** Counts a call during one step of its wait. */
+  /**
+   * Counts a call's bytes toward the memory limits until `step`, one interval of waiting for a
+   * leader, resolves.
+   */
   async hold(partitionId: number, payloadBytes: number, step: Promise<void>): Promise<void> {
     const waiting = this.#waitingFor(partitionId);
     const bytes = CALL_BYTES + payloadBytes;
@@ -51,7 +55,8 @@ export class LeaderWaits {
   #waitingFor(partitionId: number): Waiting {
     const nowMs = this.#clock.monotonicMs();
     let waiting = this.#byPartition.get(partitionId);
-    // If no call has waited for a while, the partition has had a leader since.
+    // If no call has waited for longer than an election takes, the partition has had a leader in
+    // between, so start timing anew.
     if (waiting === undefined || (waiting.bytes === 0 && nowMs - waiting.lastAtMs > ELECTION_MS)) {
       waiting = { bytes: 0, firstAtMs: nowMs, lastAtMs: nowMs };
       this.#byPartition.set(partitionId, waiting);

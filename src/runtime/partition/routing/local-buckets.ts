@@ -35,7 +35,10 @@ export class LocalBuckets {
   readonly #byService = new Map<string, Uint8Array>();
   #checkedAtMs = Number.NEGATIVE_INFINITY;
   #share = 1;
-  /** Grows by `#share` with each call. A call that brings it to 1 stays local. */
+  /**
+   * Accumulates the fraction of calls that should stay on this node. Each call adds `#share`, and
+   * stays local if the sum reaches 1.
+   */
   #credit = 0;
 
   constructor(options: LocalBucketsOptions) {
@@ -43,8 +46,9 @@ export class LocalBuckets {
   }
 
   /**
-   * Returns one byte per bucket, which is 1 if this node leads the bucket's partition. Returns
-   * undefined if the next call may go to any node.
+   * Returns the buckets of a service that keep the next call on this node: one byte per bucket,
+   * which is 1 if this node leads the bucket's partition. Returns undefined if the call may go to
+   * any node.
    */
   next(service: string): Uint8Array | undefined {
     const nowMs = this.#options.clock.monotonicMs();

@@ -35,12 +35,16 @@ import type { RoutingObserver } from "./routing-observer.ts";
 
 /** The view of the other nodes that partitions need. */
 export interface PartitionPeers {
-  /** Clears the results that are cached for other nodes when their encryption key is destroyed. */
+  /**
+   * Lets the router clear its cached replies to other nodes when the encryption key of their
+   * contents is destroyed.
+   */
   readonly caches?: ContentCaches;
   readonly nodeId: number;
   readonly calls: NodeCalls;
   /**
-   * Software version of this node. Replicas that run another version are not compared with its own.
+   * Software version of this node. State digests are compared only between replicas that run the
+   * same version.
    */
   readonly build?: string | undefined;
   /**
@@ -225,7 +229,7 @@ export class PartitionRouter {
       // During an upgrade, rows may differ by a new field without being corrupt.
       return build === peers.build ? digest : undefined;
     } catch {
-      // A replica that does not respond has no vote.
+      // A replica that does not respond is left out of the digest comparison.
       return undefined;
     }
   }
@@ -240,7 +244,7 @@ export class PartitionRouter {
     const target = { nodeId: node, service: PARTITION_SERVICES.quarantine };
     const options = { timeoutMs: QUARANTINE_TIMEOUT_MS };
     await peers.calls.call(target, encode(digestRequestCodec, state), options).catch(() => {
-      // An unreachable replica cannot lead anyway.
+      // Ignore the error: an unreachable replica cannot lead anyway.
     });
   }
 }

@@ -43,7 +43,10 @@ export interface PartitionServiceOptions {
   readonly caches?: ContentCaches | undefined;
   readonly admission?: Admission | undefined;
   processor(partitionId: number): PartitionProcessor | undefined;
-  /** Called when a response has to wait for send capacity. The returned function ends the hold. */
+  /**
+   * Applies backpressure while a response of this size waits to be sent. Call the returned function
+   * to end the backpressure.
+   */
   holdAnswer(bytes: number): () => void;
 }
 
@@ -114,7 +117,8 @@ export class PartitionService {
 
   #request(forwarded: ForwardedRequest, caller: Caller): Promise<Uint8Array> {
     const { partitionId, request: received } = forwarded;
-    // A plain call has no deduplication id: its invocation id identifies its retries.
+    // A new invocation may come without a deduplication id. Its invocation id then identifies its
+    // retries.
     const plain = received.kind === "append-invocation" ? "" : undefined;
     const { deduplicationId = plain } = forwarded;
     this.#options.observer.onServed();
@@ -199,8 +203,8 @@ export class PartitionService {
 }
 
 /**
- * Returns true if no other call can have the same id. Nodes of earlier versions do not distinguish
- * a retried call from another call with the same key.
+ * Returns true if the request starts an invocation whose id no other call can have. Nodes of
+ * earlier versions do not distinguish a retried call from another call with the same key.
  */
 function isOneCall(received: PartitionRequest): boolean {
   if (received.kind !== "append-invocation") return false;

@@ -6,7 +6,7 @@ import type { RowsPage, RowsRequest } from "../inspection/rows-query.ts";
 
 /** Most rows in one page. The responding node limits its bytes. */
 const PAGE_ROWS = 256;
-/** No node has this id. */
+/** An invalid node id, which says that no node has flushed its store for this scan yet. */
 const NOT_FLUSHED = 0;
 /** Limits on the tail of a journal that is kept in memory while the journal is read. */
 const LATEST_ENTRIES_MAX = 2_048;

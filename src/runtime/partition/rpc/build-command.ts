@@ -28,7 +28,8 @@ import type { ReadRequest } from "./read-reply.ts";
 import { findRerunFlow } from "./rerun-flow.ts";
 
 /**
- * The sources that the leader consults to build a command, so that applying it needs none of them.
+ * The inputs that the leader reads to build a log command, such as the registry and the clock.
+ * Replicas then apply the command without them.
  */
 export interface BuildContext {
   read<T>(query: (state: PartitionState) => T): T | Promise<T>;
@@ -39,7 +40,7 @@ export interface BuildContext {
   readonly random: Random;
   /** The storage format in which records may be written. */
   readonly format: number;
-  /** The timestamp that this leader assigned to its last schedule trigger. */
+  /** The timestamp that this leader assigned to the last request to trigger a schedule. */
   readonly triggers: { lastMs: number };
   /** Returns true if the partition has other replicas, which may lead next. */
   isReplicated(): boolean;
@@ -54,12 +55,15 @@ export interface CommandOrigin {
   readonly deduplicationId: string | undefined;
 }
 
-/** A command that lacks only its origin, or the reply if no command is needed. */
+/**
+ * A function that completes a log command with its request id and deduplication id, or an immediate
+ * reply if nothing has to be logged.
+ */
 export type BuiltCommand =
   | ((origin: CommandOrigin) => Command)
   | { readonly reply: PartitionReply };
 
-/** A request that needs a record. */
+/** A request that must be written to the partition's log. */
 export type LoggedRequest = Exclude<PartitionRequest, ReadRequest>;
 
 /** Turns a request into a command, with all that it depends on resolved. */
@@ -72,7 +76,8 @@ export function buildCommand(
       const { mode } = request;
       const content = withKnownTrace(request.request, context.format);
       const isFresh = request.fresh ? true : undefined;
-      // With a single replica the request is local, so no reply can get lost.
+      // Retries need to be recognized only if the partition is replicated. With a single replica
+      // the request is local, so no reply can get lost.
       const plain = context.isReplicated() ? "" : undefined;
       const isNoted = allows(context.format, "submissions");
       return ({ requestId, deduplicationId = plain }) => {
@@ -170,7 +175,8 @@ function buildRestart(
   const uuid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
   const newInvocationId = withUuid(invocationId, uuid);
   const retention = restartRetention(schema, status.metadata);
-  // Only invocations created with the `flow-control` format have claims.
+  // Only invocations created since the storage format `flow-control` can hold permits; they have
+  // `hasClaims` set.
   const mayHavePermits = from > 0 && status.metadata.hasClaims === true;
   const builtIn = from > 0 && allows(context.format, "streams") ? context.builtIn : undefined;
   const open = context.read((state) => ({
@@ -258,8 +264,8 @@ function buildPatchState(
 }
 
 /**
- * Reduces the trace context to a bare `traceparent` while the format requires it, since earlier
- * versions propagate nothing else.
+ * Reduces the trace context to a bare `traceparent` until the cluster's storage format allows more,
+ * since earlier versions propagate nothing else.
  */
 function withKnownTrace(request: InvocationRequest, format: number): InvocationRequest {
   const { traceParent } = request;

@@ -62,8 +62,8 @@ export function buildScheduleChange(
 }
 
 /**
- * Picks an unused trigger time. The leader tracks the last one, since the row lacks triggers that
- * are not applied yet.
+ * Picks an unused timestamp for triggering a schedule. The leader remembers the last timestamp,
+ * since the schedule's row lacks triggers that are not applied yet.
  */
 function takeTriggerTime({ clock, triggers }: BuildContext, status: ScheduleStatus): number {
   triggers.lastMs = unusedTriggerTime(status, Math.max(clock.nowMs(), triggers.lastMs + 1));
@@ -71,7 +71,8 @@ function takeTriggerTime({ clock, triggers }: BuildContext, status: ScheduleStat
 }
 
 function planResume({ definition, pause, next: left }: ScheduleStatus, nowMs: number) {
-  // Failures may have paused the schedule while jitter delayed a due time, so include that time.
+  // Count the pending due time as missed too: failures may have paused the schedule while jitter
+  // was delaying that call.
   const fromMs = Math.min(pause?.atMs ?? nowMs, (left?.dueMs ?? nowMs) - 1);
   const missed = pause && dueBetween(definition, fromMs, nowMs);
   return { kind: "resume", next: nextDueOf(definition, nowMs), missed } as const;

@@ -33,8 +33,9 @@ export function encryptSignal(
 }
 
 /**
- * Submits a signal, and then refuses it if the key of its scope is destroyed. The value is
- * unreadable, but the record still wakes the handler, which fails and so unblocks its callers.
+ * Submits a signal, and afterwards throws if the encryption key of its scope is destroyed. The
+ * signal's value is unreadable then, but its log record still wakes the handler, which fails and so
+ * unblocks its callers.
  */
 export async function submitSignal<Reply>(
   request: RequestOf<"append-signal">,

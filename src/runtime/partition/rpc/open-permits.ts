@@ -15,9 +15,10 @@ import { decodeCall } from "./decode-call.ts";
 type Restart = Extract<PartitionRequest, { readonly kind: "restart-invocation" }>;
 
 /**
- * Returns the permits that are open at the end of the prefix that a restart keeps.
+ * Returns the permits that are acquired and not released in the journal prefix that a restart
+ * keeps.
  *
- * @param state with decrypted journals, which replicas do not see when they apply the restart
+ * @param state must have decrypted journals, which replicas do not see when they apply the restart
  */
 export function findOpenPermits(
   state: PartitionState,
@@ -32,7 +33,7 @@ export function findOpenPermits(
     const { request, completionId } = readPermitCall(entry) ?? {};
     if (request?.kind === "release") open.delete(request.permit);
     const result = completionId === undefined ? undefined : results.get(completionId);
-    // Skip a permit whose result the operator replaces with a given result.
+    // Skip an acquire call whose result the operator replaces in this restart.
     if (request?.kind !== "acquire" || result === undefined || index === given?.index) continue;
     const name = nameIn(result);
     if (name === undefined) continue;
@@ -55,8 +56,8 @@ function readPermitCall(entry: JournalEntry) {
 }
 
 /**
- * Returns the results of successful calls by completion id. A result may follow the prefix, and
- * still belongs to it.
+ * Returns the results of successful calls by completion id. It reads the whole journal, since the
+ * result of a call in the kept prefix may come after that prefix.
  */
 function callResultsOf(entries: readonly JournalEntry[]): ReadonlyMap<number, Uint8Array> {
   const results = new Map<number, Uint8Array>();
@@ -71,8 +72,9 @@ function callResultsOf(entries: readonly JournalEntry[]): ReadonlyMap<number, Ui
 }
 
 /**
- * Extracts a permit's name from a result. Returns undefined for a value that an operator entered in
- * an earlier rerun, which must stay encrypted.
+ * Extracts a permit's name from the result of an acquire call. Returns undefined for any other
+ * value, such as a result that an operator entered in an earlier restart, which must stay
+ * encrypted.
  */
 function nameIn(result: Uint8Array): string | undefined {
   return /^"(inv_\w{1,64}\.\d{1,10})"$/.exec(

@@ -17,9 +17,10 @@ import { decodeCall } from "./decode-call.ts";
 type Restart = Extract<PartitionRequest, { readonly kind: "restart-invocation" }>;
 
 /**
- * Returns the calls that reopen those writers, under the same ids as in the journal.
+ * Returns the requests that reopen the stream writers left open in the journal prefix that a
+ * restart keeps. The writers keep their ids.
  *
- * @param state with decrypted journals, which replicas do not see when they apply the restart
+ * @param state must have decrypted journals, which replicas do not see when they apply the restart
  */
 export function findOpenWriters(
   state: PartitionState,
@@ -33,7 +34,8 @@ export function findOpenWriters(
   const { target } = status.metadata;
   const deploymentId = status.pin?.deploymentId;
   const { service, handler } = target;
-  // The deployment that made the calls decides their scope, as long as the registry has it.
+  // Use the scope rule of the deployment that made the journal's calls, as long as the registry has
+  // that deployment.
   const known = schema.forAcceptedCalls ?? schema;
   const pinned = deploymentId && known.resolvePinnedHandler(deploymentId, service, handler);
   const caller = {

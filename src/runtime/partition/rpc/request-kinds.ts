@@ -25,7 +25,10 @@ type Encrypt<Of> = (
   store: Pick<PartitionStore, "readStored">,
 ) => LoggedRequest | Promise<LoggedRequest>;
 
-/** A feature of the storage format, and its description in the refusal. */
+/**
+ * A storage format feature that a request needs, and its description for the error message if the
+ * cluster lacks it.
+ */
 type Need = readonly [feature: FormatFeature, what: string];
 
 /**
@@ -38,15 +41,18 @@ interface RequestKind<Of> {
   /** Encrypts the user data in the request. */
   readonly contents: IfContents<Of, Encrypt<Of>, "none">;
   /**
-   * Returns the format feature that a request needs, which earlier versions would not fully
-   * understand. `first` means that all versions understand it. `leader` means that the leader
-   * checks it while building the command, and refuses with a specific reply.
+   * Returns the storage format feature that a request needs because earlier versions would not
+   * fully understand it. `"first"` means that all versions understand the request. `"leader"` means
+   * that the leader checks the format while building the command, and refuses with a specific
+   * reply.
    */
   readonly format: ((request: Of) => Need | undefined) | "first" | "leader";
   /** Returns the ids to validate before a request from another node goes into the log. */
   ids(request: Of): readonly InvocationId[];
   owner(request: Of): RequestOwner;
-  /** True if the request calls, signals or waits for its owner, so a paused cluster refuses it. */
+  /**
+   * True if a paused cluster refuses the request, because it calls, signals or waits for a handler.
+   */
   readonly isHeld: boolean;
   /**
    * Returns true if the request can be retried without a deduplication id. Other requests could

@@ -1,6 +1,6 @@
 /**
- * Computes the limit, cost and group of a rerun that has a new input, or that is requested with a
- * token restricted to some keys.
+ * Computes the limit, cost and call group of a restarted invocation that has a new input, or whose
+ * restart is requested with a token restricted to some keys.
  */
 import { ServerError } from "#core/errors/index";
 import { type CallFlow, decodeInput } from "#core/model/index";

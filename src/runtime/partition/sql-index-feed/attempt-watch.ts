@@ -31,8 +31,8 @@ export class AttemptWatch {
 
   /** Makes the next scan report this invocation's attempt, if any, even if it is unchanged. */
   forget(id: InvocationId): void {
-    // Unknown attempts are reported anyway. Their ids must not pile up, since the next scan may be
-    // days away.
+    // Remember the id only if its attempt is tracked, since the next scan reports new attempts
+    // anyway. Ids must not pile up: that scan may be days away.
     if (this.#known.has(id) || this.#unvisited.has(id)) this.#forgotten.add(id);
   }
 
@@ -71,7 +71,8 @@ export class AttemptWatch {
       });
       await new Promise<void>((resolve) => setImmediate(resolve));
     }
-    // These attempts are gone. Even if an invocation is still stored as invoked, no node runs it.
+    // The invoker no longer has the remaining attempts, so report them as gone. Their invocations
+    // are not running, even if they are still stored as invoked.
     const gone = known
       .values()
       .map((attempt) => ({ ...attempt, status: undefined }))

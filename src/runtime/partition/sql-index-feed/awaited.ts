@@ -13,7 +13,8 @@ import {
 } from "#core/model/index";
 
 /**
- * `step` is set for any awaited command: a timer, a call, a promise, or something that ends soon.
+ * Bit flags for what an invocation waits for. `step` is set for any awaited journal command: a
+ * timer, a call, a promise, or something that ends soon.
  */
 export const AWAITED = {
   step: 1,
@@ -24,7 +25,10 @@ export const AWAITED = {
   namedSignal: 32,
 } as const;
 
-/** Most journal entries to search. A command further back sets only the `step` bit. */
+/**
+ * Most journal entries to search backwards. An awaited command that is further back is reported
+ * only with the generic `step` bit.
+ */
 const ENTRIES_MAX = 2_000;
 /**
  * A search through more entries than this is cached, since repeating it for each arriving result
@@ -84,7 +88,10 @@ export class AwaitedSearch {
   }
 }
 
-/** Cached results of long searches. A future stays the same object while its results arrive. */
+/**
+ * Caches the wait bits that long journal searches found, by future. The future object stays the
+ * same while its results arrive.
+ */
 const found = new WeakMap<Future, number>();
 
 /**

@@ -22,8 +22,8 @@ export interface RowChange {
   /** Bits of `AWAITED` that say what the invocation waits for in its journal. */
   readonly awaits: number;
   /**
-   * The status in the format of `index-rows.ts`; empty if there is none. For `reached`, the session
-   * that wrote the state.
+   * The invocation's status in the format of `index-rows.ts`; empty if there is none. In a
+   * `reached` change, the id of the process session that wrote the store.
    */
   readonly status: Uint8Array;
   /** The invoker's encoded status; empty if it has none. */
@@ -44,7 +44,7 @@ export class ChangeWriter {
   #view = new DataView(EMPTY.buffer);
   #length = 0;
 
-  /** Bytes that wait to be taken. */
+  /** Number of buffered bytes that `take` would return. */
   get length(): number {
     return this.#length;
   }

@@ -30,7 +30,7 @@ export interface IndexRowEncoderOptions {
   processor(partitionId: number): Pick<PartitionProcessor, "store"> | undefined;
   /** Returns the tables of a partition in this node's store. */
   tables(partitionId: number): PartitionTables;
-  /** Called after each row of an attempt. */
+  /** Called after each row that is added for a changed attempt. */
   onAdded(): void;
 }
 
@@ -82,7 +82,10 @@ export class IndexRowEncoder {
     return isShort && input === undefined ? bytes : encodeIndexRow(value, input);
   }
 
-  /** Marks that everything stored up to this state has been reported. */
+  /**
+   * Adds a marker which says that all of the partition's changes up to this log index have been
+   * reported.
+   */
   reach(partitionId: number, { index, session }: NotedState): void {
     const status = Buffer.from(session);
     const nothing = { id: EMPTY, awaits: 0, attempt: EMPTY };
@@ -150,7 +153,10 @@ export class IndexRowEncoder {
     return awaits;
   }
 
-  /** An invocation that has just been suspended has its journal in memory. */
+  /**
+   * Returns the bits for what an invocation waits for. It reads only journals in memory, which
+   * includes that of an invocation that has just been suspended.
+   */
   #awaitedBy(id: InvocationId, partitionId: number, future: Future | undefined): number {
     if (future === undefined) return 0;
     return findAwaited(future, this.#journalOf(id, partitionId) ?? []);

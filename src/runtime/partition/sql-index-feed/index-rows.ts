@@ -1,6 +1,7 @@
 /**
- * The SQL index receives every invocation in the stored format of an ended one: the status,
- * followed by the start of the journal. Versions that do not search inputs read only the status.
+ * The row format in which the SQL index receives invocations. It is the stored format of an ended
+ * invocation: the status, followed by the start of the journal. Versions that do not search inputs
+ * read only the status.
  */
 import { encodeShared } from "#base/wire-codec";
 import {
@@ -25,7 +26,8 @@ export const WHOLE_ROW_BYTES_MAX = SEARCHED_BYTES_MAX;
  */
 export function encodeIndexRow(status: InvocationStatus, input: JournalEntry | undefined) {
   const short = withShortResult(status);
-  // Append nothing: any bytes after the status count as the input, even an empty journal.
+  // Encode only the status. Any bytes after it would be read as the input, even those of an empty
+  // journal.
   if (input === undefined) return encodeShared(statusCodec, short);
   return encodeEndedRow(short, [shortInput(input)]);
 }

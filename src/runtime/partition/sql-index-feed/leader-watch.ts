@@ -46,7 +46,10 @@ export class LeaderWatch {
     );
   }
 
-  /** Keeps watching only these partitions, and so drops those that this node has come to lead. */
+  /**
+   * Stops watching all partitions but these. This drops the partitions of which this node has
+   * become the leader.
+   */
   keep(partitionIds: readonly number[]): void {
     for (const partitionId of this.#watched.keys()) {
       if (!partitionIds.includes(partitionId)) this.#watched.delete(partitionId);

@@ -5,7 +5,7 @@ const CACHED_LENGTH_MAX = 64;
 /** Wire type of a length-delimited field. */
 const DELIMITED = 2;
 const texts = new Array<string>(SLOTS).fill("");
-/** One array of character codes for each length. */
+/** Reusable buffers for the character codes of a string, one for each string length. */
 const codesByLength = Array.from({ length: CACHED_LENGTH_MAX + 1 }, (_, length) =>
   Array.from({ length }, () => 0),
 );

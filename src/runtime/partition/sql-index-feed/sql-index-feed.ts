@@ -23,8 +23,8 @@ export interface FeedListener {
   /** Receives changes in order, to be decoded with `readChanges`. The listener owns the memory. */
   onChanges(bytes: Uint8Array<ArrayBuffer>): void;
   /**
-   * True while the listener has a large backlog to merge. The feed then sends only what the stores
-   * write.
+   * True while the listener has a large backlog to merge. The feed then sends only the rows that
+   * this node's stores write.
    */
   isBehind(): boolean;
 }
@@ -38,9 +38,11 @@ export interface SqlIndexFeedOptions {
   /** Returns the tables of a partition, from the local replica or else from its leader. */
   tables(partitionId: number): PartitionTables;
   readonly pollLeader: PollLeader;
-  /** Serves the feeds of other nodes. */
+  /** Answers polls from the SQL index feeds of other nodes. */
   readonly watches: WatchService;
-  /** These notes let the SQL index resume after a restart. */
+  /**
+   * The stored ids of changed invocations, which let a saved SQL index catch up after a restart.
+   */
   readonly notes: ChangeNotes;
   /** Flushes all applied records to the engine. */
   flush(): Promise<void>;
@@ -133,7 +135,10 @@ export class SqlIndexFeed implements InvocationFollower {
     this.#encoder = this.#newEncoder();
   }
 
-  /** Deletes the change notes. Call this when no saved SQL index is left that could resume. */
+  /**
+   * Deletes the change notes (the stored ids of changed invocations). Call this when no saved SQL
+   * index is left that could catch up from them.
+   */
   async forget(): Promise<void> {
     const { notes, partitionIds } = this.#options;
     if (notes.isNoting) await notes.end(partitionIds);
@@ -157,7 +162,8 @@ export class SqlIndexFeed implements InvocationFollower {
     const { notes } = this.#options;
     if (!notes.isNoting && !this.hasListener) return;
     const state = notes.collect(batch, write);
-    // Wait until the batch with the new note is submitted, so that this note is deleted too.
+    // There are too many change notes, so delete them all. Defer that until this batch is
+    // submitted, so that its note is deleted too.
     if (notes.isFull) queueMicrotask(() => void this.forget().catch(() => undefined));
     if (!this.hasListener) return;
     if (state !== undefined) this.#encoder.reach(write.partitionId, state);
@@ -276,7 +282,8 @@ export class SqlIndexFeed implements InvocationFollower {
     const listener = this.#listener;
     for (const bytes of rows.flatMap((all) => splitChanges(all, HAND_OVER_BYTES))) {
       while (this.#isBehind(listener)) await sleep(LISTENER_CHECK_MS);
-      // Stop: a new listener or a new local replica causes the partition to be read again.
+      // Stop if the listener has changed or this node has got a replica, since the partition is
+      // then read again from the start.
       if (this.#listener !== listener || this.#options.processor(partitionId)) return false;
       listener?.onChanges(new Uint8Array(bytes));
     }

@@ -34,7 +34,8 @@ export function readInvocation(
   return invocationRow(invocationIdFromBytes(id), status, {
     partitionId,
     attempt: attempt.length === 0 ? undefined : decode(attemptStatusCodec, attempt),
-    // Waiting only for a plain step, such as the handler's own `ctx.run`, is not idle.
+    // An invocation does not count as idle if it waits only for a plain step, such as its own
+    // `ctx.run`.
     isIdle: awaits > AWAITED.step,
   });
 }

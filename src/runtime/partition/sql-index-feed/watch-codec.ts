@@ -34,7 +34,10 @@ export interface WatchReply {
   readonly session: string;
   /** True if a new session has begun, which invalidates everything in earlier replies. */
   readonly isNew: boolean;
-  /** Index of the last record that the leader had applied when this series of replies began. */
+  /**
+   * Index of the last log record that the leader had applied when it began this series of replies,
+   * which continues while `isMore` is true.
+   */
   readonly appliedIndex: number;
   readonly attempts: readonly WatchedAttempt[];
   /** Row changes, to be decoded with `readChanges`. */

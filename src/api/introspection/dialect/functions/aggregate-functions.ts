@@ -1,6 +1,6 @@
 import type { FunctionRow } from "./function-row.ts";
 
-/** Functions of two numbers that the engine has under the same name. */
+/** Two-argument aggregate functions that have the same name in DuckDB. */
 const OF_PAIRS = (
   "covar_pop covar_samp regr_avgx regr_avgy regr_intercept regr_r2 regr_slope regr_sxx " +
   "regr_sxy regr_syy"
@@ -9,7 +9,8 @@ const OF_PAIRS = (
 export const AGGREGATE_FUNCTIONS: readonly FunctionRow[] = [
   ...OF_PAIRS.map((name): FunctionRow => [`${name}(float, float)`, "Float64", `@${name}($1, $2)`]),
   ["any_value(any)", "$1", "@any_value($1)"],
-  // The count is exact, since the engine has enough memory for all values.
+  // `approx_distinct` is translated to an exact count, since DuckDB has enough memory for all
+  // values.
   ["approx_distinct(any)", "UInt64", "@count(DISTINCT $1)"],
   ["approx_median(float)", "Float64", "@quantile_cont($1, 0.5)"],
   ["approx_percentile_cont(float, float)", "Float64", "@quantile_cont($1, $2)"],

@@ -146,7 +146,10 @@ function commonList(
 
 type Acceptance = (value: TypedExpression) => TypedExpression | undefined;
 
-/** @param type the type to which a null argument is converted */
+/**
+ * Builds the check for a function parameter that accepts values of these kinds.
+ * @param type the type to which a null argument is converted
+ */
 const isA =
   (type: ArrowType, ...kinds: readonly string[]): Acceptance =>
   (value) => {
@@ -207,7 +210,10 @@ function acceptOne(
   return ACCEPTANCE[kind]?.(value);
 }
 
-/** @param accepted the converted arguments; lists have their common type */
+/**
+ * Returns the result type of a function call.
+ * @param accepted the converted arguments; lists have their common type
+ */
 function resultOf(
   { result, isVariadic }: Definition,
   given: readonly TypedExpression[],

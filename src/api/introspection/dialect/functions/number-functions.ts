@@ -1,6 +1,6 @@
 import type { FunctionRow } from "./function-row.ts";
 
-/** Functions of one number that the engine has under the same name. */
+/** One-argument math functions that have the same name in DuckDB. */
 const SAME = "asinh atan cos cosh cot degrees exp radians sin sinh sqrt tan tanh".split(" ");
 
 /** Returns -inf for 0 and NaN for negative numbers, as Restate does. The engine would fail. */
@@ -18,7 +18,7 @@ export const NUMBER_FUNCTIONS: readonly FunctionRow[] = [
   ...["acos", "asin", "atanh"].map(bounded),
   ["abs(number)", "$1", "abs($1)"],
   ["acosh(float)", "float", "CASE WHEN $1 < 1 THEN 0e0 / 0 ELSE acosh($1) END"],
-  // The cube root of a perfect cube is exact.
+  // Round the result for a perfect cube, so that its cube root is exact.
   [
     "cbrt(float)",
     "float",

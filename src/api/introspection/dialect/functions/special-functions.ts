@@ -25,7 +25,8 @@ import { exactSql, quoteText, type TypedExpression, withExactType } from "../typ
 import { engineTimeFormat } from "./time-format.ts";
 
 /**
- * The translated value of a call. It has `print` only if the call is not printed in the usual way.
+ * A translated SQL function call. It has `print` only if the function overrides how the call
+ * appears in a result column's name.
  */
 export type CallValue = Omit<TypedExpression, "print"> & Partial<Pick<TypedExpression, "print">>;
 
@@ -149,7 +150,7 @@ function flagsOf(value: TypedExpression | undefined, name: string): string {
 }
 
 const regexpReplace: SpecialFunction = ([text, pattern, replacement, flags], name) => {
-  // The engine refers to groups as \1. Restate also accepts $1 and ${1}.
+  // DuckDB refers to capture groups as \1. Restate also accepts $1 and ${1}, so rewrite those.
   const by = replacement?.constant?.replace(/\$(?:(\d+)|\{(\d+)\})/g, "\\$1$2");
   const bySql = by === undefined ? asText(replacement ?? text).sql : quoteText(by);
   const patternSql = asText(pattern ?? text).sql;
@@ -196,7 +197,7 @@ const regexpInstr: SpecialFunction = ([text, pattern, start, ...others], name) =
   }
   const tail = tailOf(text, start);
   const patternSql = asText(pattern ?? text).sql;
-  // The shortest prefix before a match gives its position.
+  // The position of the first match follows from the length of the text before it.
   const before = `regexp_extract(${tail}, '(?s)^(.*?)(?:' || ${patternSql} || ')', 1)`;
   const offset = start === undefined ? "1" : exactSql(start);
   const matches = `regexp_matches(${tail}, ${patternSql})`;

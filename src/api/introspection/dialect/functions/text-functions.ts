@@ -70,7 +70,8 @@ export const TEXT_FUNCTIONS: readonly FunctionRow[] = [
     "list_transform(string_split($1, coalesce($2, '')), lambda part: nullif(part, $3))",
   ],
   ["strpos(text, text)", "length", "strpos($1, $2)"],
-  // The engine would count a position below 1 from the end of the string.
+  // DuckDB's `substr` would count a start position below 1 from the end of the string, so handle
+  // that case separately.
   ["substr(text, int)", "text", "CASE WHEN $2 < 1 THEN $1 ELSE substr($1, $2) END"],
   [
     "substr(text, int, int)",

@@ -1,16 +1,16 @@
 /**
- * The shared back-off of a level. When a call fails with an error that the level's rule lists, the
- * level closes for a delay. It then grants one call as a probe, and each success doubles the number
- * of calls in flight until the level is fully open.
+ * The back-off that all calls under one limit path share, like a circuit breaker. When a call fails
+ * with an error that the path's rule lists, no calls start for a delay. Then one call starts as a
+ * probe, and each success doubles the number of calls in flight until the back-off ends.
  */
 import type { TicketOutcome } from "../tickets.ts";
 
 export interface BackOff {
-  /** The time of the first rejection since the last success. */
+  /** The time of the first back-off error since the last success. */
   readonly sinceMs: number;
   readonly closedAtMs: number;
   readonly closedUntilMs: number;
-  /** The delay to apply after the next rejection, unless that rejection specifies a delay. */
+  /** The delay to apply after the next back-off error, unless that error specifies a delay. */
   readonly delayMs: number;
   /** The number of calls that may be in flight. Each success doubles it. */
   readonly width: number;
@@ -41,7 +41,10 @@ export function afterGrant(backOff: BackOff, nowMs: number): BackOff {
   return { ...backOff, allowance: Math.max(0, backOff.allowance - 1), lastGrantMs: nowMs };
 }
 
-/** Closes the level, unless it has been closed since the rejected call was granted. */
+/**
+ * Starts a back-off delay after a back-off error. Does nothing if another delay has begun since the
+ * failed call was granted.
+ */
 export function afterRejection(
   backOff: BackOff | undefined,
   rejected: { readonly grantedMs: number; readonly delayMs: number | undefined },
@@ -61,8 +64,8 @@ export function afterRejection(
 }
 
 /**
- * Updates the back-off after a probe has ended without a rejection. A success doubles the width.
- * Returns undefined once the level is fully open.
+ * Updates the back-off after a probe call has ended without a back-off error. A success doubles the
+ * number of calls allowed in flight. Returns undefined once the back-off is over.
  */
 export function afterProbe(
   backOff: BackOff,

@@ -22,7 +22,10 @@ import { placeholderTag } from "./queue-names.ts";
 
 type Report = TicketMessageOf<"report-ticket">;
 
-/** The end of a block is rounded up to a multiple of this, so that one record ends many blocks. */
+/**
+ * The time at which a blocked limit is checked again is rounded up to a multiple of this, so that
+ * one log record unblocks many limits.
+ */
 const WAKE_MS = 10;
 
 export function readingOf(
@@ -33,7 +36,8 @@ export function readingOf(
 }
 
 /**
- * Returns a block for the deepest level that lacks capacity for a ticket, or undefined if it fits.
+ * Finds the longest prefix of a ticket's limit path that lacks capacity for the ticket, and returns
+ * the reason as a block. Returns undefined if the ticket fits.
  */
 export function findBlock(
   turn: Pick<Turn, "state" | "nowMs">,
@@ -56,7 +60,10 @@ export function findBlock(
   return undefined;
 }
 
-/** Takes the slots and units that a ticket needs, and returns its row as granted. */
+/**
+ * Takes the concurrency slots and the rate and budget units that a ticket needs. Returns the row of
+ * the granted ticket.
+ */
 export function takeCapacity(
   turn: Turn,
   ticket: Ticket,
@@ -77,7 +84,10 @@ export function takeCapacity(
   return { ticket, place: undefined, sinceMs: turn.nowMs, pendingLevels, probeLevels };
 }
 
-/** Changes a level's count of slots in use. Placeholders have a separate count for each tag. */
+/**
+ * Adjusts the number of concurrency slots in use on one limit path. Placeholder tickets are counted
+ * separately, under their tag.
+ */
 function countSlot(
   { state: { flow } }: Turn,
   ticket: Ticket,
@@ -92,7 +102,8 @@ function countSlot(
 }
 
 /**
- * Applies a ticket's report to the meters, and frees its slots if the ticket ends.
+ * Updates the rate and budget counters from an invocation's report about a ticket, and frees the
+ * ticket's slots if it ends.
  *
  * @param granted undefined if the ticket has ended before, or was never granted
  */
@@ -133,7 +144,8 @@ function afterStart(
   const { charge } = granted.ticket;
   if (report.hasStarted) return withStart(reading, charge);
   const meter = withoutGrant(reading, charge, granted.sinceMs);
-  // An attempt that failed to reach its deployment has an outcome, and still counts for pacing.
+  // Undo the pacing delay only if no attempt used the grant. An attempt that failed to reach its
+  // deployment has an outcome, and keeps the delay.
   const isUnused = report.outcome === undefined && hasWaitRule(turn.state);
   return isUnused ? withoutPace({ ...reading, meter }, charge, granted.sinceMs) : meter;
 }

@@ -13,14 +13,20 @@ import { isRefusableQueue, PATH_END_MARK, pathOfNode, readClass, readTag } from 
 interface Entry {
   readonly name: string;
   readonly above: Entry | undefined;
-  /** The path of the entry's level. Undefined for the root, and for the nodes from `=` down. */
+  /**
+   * The limit path that this entry stands for. Undefined for the tree's root, and for the `=`
+   * marker node and the queues below it.
+   */
   readonly path: string | undefined;
-  /** The names of the blocks that skip this entry. */
+  /**
+   * The names of the blocks (markers of exhausted capacity) that would keep this entry from being
+   * served.
+   */
   readonly blockNames: readonly string[];
-  /** Undefined while only the entry's descendants have a row. */
+  /** The stored row of this tree node. Undefined while only its descendants have a row. */
   row: FairQueueNode | undefined;
   childCount: number;
-  /** The children that have a waiting ticket which no block skips. */
+  /** The children that have a waiting ticket which is not blocked. */
   open: IndexedHeap<Entry> | undefined;
   isOpen: boolean;
 }
@@ -39,11 +45,14 @@ interface Due {
  */
 export class FairQueueIndex implements FairQueueOrder {
   readonly #entries = new Map<string, Entry>();
-  /** The entries of each level, one for each class. */
+  /** The entries of each limit path, one for each ticket class. */
   readonly #byPath = new Map<string, Entry[]>();
-  /** The tagged queues, by the name of their tag's block. */
+  /**
+   * The side queues of tickets that were moved aside (tagged queues), by the name of the block that
+   * stops them.
+   */
   readonly #byTag = new Map<string, Set<Entry>>();
-  /** The names of the blocks that skip tagged queues, by level. */
+  /** For each limit path, the names of the blocks that stop only a side queue (tagged queue). */
   readonly #tagBlocks = new Map<string, Set<string>>();
   /** Heaps of queues, oldest first. A queue is listed under each key that `ageKeysOf` returns. */
   readonly #byAge = new Map<string, IndexedHeap<Entry>>();
@@ -208,8 +217,9 @@ const WITHOUT_ROW = { row: undefined, childCount: 0, open: undefined, isOpen: fa
 const DEFERRED = "deferred";
 
 /**
- * Returns a queue's keys in `#byAge`. A queue of new tickets is listed at each of its levels, and a
- * deferred queue at the level of its budget.
+ * Returns the keys under which a queue is listed in `#byAge`. A queue of refusable tickets is
+ * listed under each prefix of its limit path. A queue of tickets that a budget has deferred is
+ * listed under that budget's path.
  */
 function ageKeysOf(queue: string): readonly string[] {
   const tag = readTag(queue);

@@ -24,12 +24,12 @@ import { isRefusableQueue, pathOfNode, queueName, type TicketClass } from "./que
 /** Each priority has this many times the weight of the next lower priority. */
 const PRIORITY_FACTOR = 10;
 /**
- * The weight of invocations that have run before. They go ahead of their key's new calls, without
- * starving those.
+ * The fair-queueing weight of invocations that have run before. They go ahead of new calls with the
+ * same limit path, without starving those.
  */
 export const AGAIN_WEIGHT = 1_000;
 
-/** Appends a ticket to its queue, or to the tagged queue if `tag` is given. */
+/** Appends a ticket to its queue, or to the side queue with that `tag` if one is given. */
 export function enqueue(turn: Turn, ticket: Ticket, sinceMs: number, tag?: string): QueuePosition {
   const { nodes, queued } = turn.state.limits;
   const levels = ruledLevels(turn.state.rules(), ticket.path);
@@ -88,8 +88,8 @@ export function dequeue(turn: Turn, position: QueuePosition, how: "served" | "re
       limits.nodes.set(name, left.waiting === 0 ? undefined : left);
       continue;
     }
-    // A node that a block has skipped is served once right away, but does not catch up on all it
-    // missed.
+    // A tree node that was blocked is served once right away, but does not catch up on all the
+    // turns that it missed.
     const servedAt = Math.max(row.turn, rows[depth - 1]?.present ?? 0);
     const present = Math.max(row.present, rows[depth + 1]?.turn ?? 0);
     limits.nodes.set(name, {
@@ -178,14 +178,17 @@ export function strictestWait(levels: readonly LimitLevel[]): LimitLevel | undef
   return strictest;
 }
 
-/** If no level counts units, a resumed invocation queues in the same class as first starts. */
+/**
+ * Returns whether a ticket queues in the class that needs rate and budget units. If its limit path
+ * has no rate, budget or back-off, all tickets do, so resumed and new calls share one class.
+ */
 function needsUnits({ charge }: Ticket, levels: readonly LimitLevel[]): boolean {
   return charge.length > 0 || !levels.some(({ isMetered }) => isMetered);
 }
 
 export function weightOfClass(each: Omit<TicketClass, "needsUnits">): number {
-  // Other classes get a higher weight, since they finish started work or hold slots while they
-  // wait.
+  // Tickets that are not ordinary starts get a higher weight, since their calls finish started work
+  // or hold slots while they wait.
   const isOrdinary = each.slotLevels === ALL_LEVELS && each.needsBudget;
   return PRIORITY_FACTOR ** (PRIORITIES.max - each.priority + (isOrdinary ? 0 : 1));
 }
@@ -201,13 +204,15 @@ function stepsOf(ticket: Ticket, levels: readonly LimitLevel[]): readonly number
     1,
     ticket.kind === "again" || ticket.isYielded === true ? AGAIN_WEIGHT : 1,
   ];
-  // The root and the class compete for the first level, and each key for the levels above it.
+  // Each tree node is charged by the rates that it shares with its siblings: the root and class
+  // nodes by those of the first path component, and lower nodes by those of the prefixes above
+  // them.
   return weights.map((weight, depth) => shareOf(ticket, levels, Math.max(1, depth - 1)) / weight);
 }
 
 /**
- * Returns a ticket's share: the time in ms that the slowest rate of the first `levelCount` levels
- * needs for it, or 1 if they have no rates.
+ * Returns a ticket's cost for fair queueing: the milliseconds that the slowest rate on the first
+ * `levelCount` prefixes of its path needs to pay for it. Returns 1 if those have no rates.
  */
 function shareOf({ charge }: Ticket, levels: readonly LimitLevel[], levelCount: number): number {
   let share = 0;

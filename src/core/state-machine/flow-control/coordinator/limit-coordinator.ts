@@ -34,7 +34,8 @@ import { capRefusal, findRefusal, sendRefusal, type TicketRefusal } from "./refu
 /** The most tickets or blocks that one pass processes. A later record processes the rest. */
 const MOVES_MAX = 256;
 /**
- * After this many messages within the partition, a record defers further grants to the next record.
+ * Once a log record has caused this many partition-local messages, further grants are sent in a
+ * later record.
  */
 const CHAIN_MAX = 4 * MOVES_MAX;
 
@@ -49,8 +50,8 @@ export function applyAskTicket(turn: Turn, request: TicketMessageOf<"ask-ticket"
     return;
   }
   const levels = ruledLevels(turn.state.rules(), ticket.path);
-  // A source record that is not confirmed yet may be refused like a new call, but queues as
-  // `patient`.
+  // An ingested record that is not acknowledged yet may be refused on arrival like a new call. Once
+  // queued, its `patient` ticket is never refused.
   const isUnconfirmed =
     ticket.kind === "patient" && request.wantsReceipt && ticket.isYielded !== true;
   const kind = isUnconfirmed ? "new" : ticket.kind;
@@ -75,8 +76,8 @@ export function applyAskTicket(turn: Turn, request: TicketMessageOf<"ask-ticket"
   });
   grantWaiting(turn, root);
   const currentPosition = () => tickets.get(name)?.place;
-  // A repeated request may have crossed its refusal in transit, so it must not evict another
-  // ticket.
+  // A repeated request may already have been refused, with the refusal still in transit. So it must
+  // not evict another ticket from a full queue.
   const isCounted = kind === "new" && !request.isRepeated && ticket.isYielded !== true;
   for (const level of isCounted ? levels.toReversed() : []) {
     const newest = currentPosition();
@@ -98,7 +99,7 @@ function sendReceipt(
 
 type PositionedTicket = QueuePosition & { readonly ticket: Ticket };
 
-/** Refuses one ticket if too many wait at a level. */
+/** Refuses one ticket if more than `maxWaiting` tickets wait under a limit path. */
 function enforceCap(turn: Turn, level: LimitLevel, newest: PositionedTicket): void {
   const { order } = turn.state.limits;
   const { maxWaiting, dropsOldest } = level.limits;
@@ -122,10 +123,14 @@ export function applyReportTicket(turn: Turn, report: TicketMessageOf<"report-ti
   unblockPath(turn, report.path);
 }
 
-/** Ends the blocks on a path's levels after a change there, and grants the tickets that now fit. */
+/**
+ * Unblocks all prefixes of a limit path after their capacity has changed, and grants the tickets
+ * that now fit.
+ */
 export function unblockPath(turn: Turn, path: string): void {
   const { blocks, order } = turn.state.limits;
-  // Every waiting ticket is behind a block, so without blocks no ticket waits in this partition.
+  // A ticket only waits if some limit is blocked, so without blocks there is nothing to grant in
+  // this partition.
   if (blocks.rows.size === 0) return;
   for (const level of levelsOf(path)) {
     for (const name of ["slots", "units", "budget"].map((lack) => blockName(level, lack))) {
@@ -180,8 +185,8 @@ function nextHead(turn: Turn, queue: string): Head {
 }
 
 /**
- * Holds back the first ticket of a queue if it cannot be granted, by setting a block or moving it
- * to a tagged queue. Returns false if the ticket may be granted.
+ * Checks whether the first ticket of a queue can be granted. If not, blocks its limit path or moves
+ * the ticket to a side queue (tagged queue), and returns true.
  */
 function holdBackIfBlocked(turn: Turn, head: Head, levels: readonly LimitLevel[]): boolean {
   const block = findObstacle(turn, head.ticket, levels);
@@ -197,8 +202,8 @@ function holdBackIfBlocked(turn: Turn, head: Head, levels: readonly LimitLevel[]
 }
 
 /**
- * Returns the tag of a queue in which placeholders hold back earlier calls for the same next limit.
- * The ticket must not overtake those calls.
+ * Returns the tag of a side queue in which earlier calls wait that need the same limit next as this
+ * ticket's call. The ticket must join that queue instead of overtaking them.
  */
 function findEarlierTag(turn: Turn, { ticket, lane: queue }: Head, levels: readonly LimitLevel[]) {
   if (ticket.nextLimit === undefined || readTag(queue) !== undefined) return undefined;
@@ -207,10 +212,13 @@ function findEarlierTag(turn: Turn, { ticket, lane: queue }: Head, levels: reado
     .find((tag) => turn.state.limits.nodes.get(withTag(queue, tag)) !== undefined);
 }
 
-/** Moves a ticket to the tagged queue. The ticket keeps its arrival time. */
+/**
+ * Moves a ticket to the side queue with this tag, so that other tickets can pass it. The ticket
+ * keeps its arrival time.
+ */
 function moveAside(turn: Turn, head: Head, tag: string): void {
   const { ticket, sinceMs } = head;
-  // Enqueue before dequeuing, so that the ticket's key keeps its position in the fair order.
+  // Enqueue before dequeuing, so that the ticket's limit path keeps its position in the fair order.
   const position = enqueue(turn, ticket, sinceMs, tag);
   dequeue(turn, head, "removed");
   endTagBlock(turn, head.lane);
@@ -227,7 +235,8 @@ function moveAside(turn: Turn, head: Head, tag: string): void {
 }
 
 /**
- * Ends the block of a tagged queue. The ticket that caused it has left, and the next one may fit.
+ * Unblocks a side queue (tagged queue) after the ticket that blocked it has left, since the next
+ * ticket may fit.
  */
 function endTagBlock({ state: { limits } }: Turn, queue: string): void {
   const tag = readTag(queue);
@@ -251,16 +260,20 @@ export function sendGrant(
   { invocationId, number, path }: Ticket,
   grantedMs: number,
 ): void {
-  // A call may return its grant immediately, which grants the next call, and so on through a
-  // backlog.
+  // Break long chains across log records: a call may give its grant back immediately, which grants
+  // the next call, and so on through a whole backlog.
   const deliver = turn.loopback.length < CHAIN_MAX || !hasWaitRule(turn.state) ? send : sendLater;
   deliver(turn, { kind: "grant-ticket", targetId: invocationId, number, path, grantedMs });
 }
 
-/** Ends the blocks and waits that are due, and removes idle meters. */
+/**
+ * Unblocks the limits and times out the tickets whose deadlines are due, and deletes rate and
+ * budget counters that are empty.
+ */
 export function applyWakeLimits(turn: Turn, { idle }: CommandOf<"wake-limits">): void {
   const { order, blocks, meters } = turn.state.limits;
-  // End all due blocks before granting any ticket, so that their keys are served in fair order.
+  // Remove all due blocks before granting any ticket, so that their limit paths are served in fair
+  // order.
   const roots = new Set<string>();
   const expired = new Set<string>();
   for (let moves = 0; moves < MOVES_MAX; moves++) {
@@ -298,8 +311,8 @@ function expireHead(turn: Turn, queue: string): string {
 }
 
 /**
- * Applies new rules to all waiting tickets: makes every block due, so that the next `wake-limits`
- * record checks it again, and recomputes the deadlines of the queues.
+ * Applies new rules to all waiting tickets. It makes the next `wake-limits` record check every
+ * blocked limit again, and recomputes the deadlines of the queues.
  */
 export function reviewQueues(turn: Turn): void {
   const { blocks, nodes } = turn.state.limits;

@@ -88,9 +88,9 @@ export function findSpentBudget(reading: MeterReading, charge: Units): Budget | 
 }
 
 /**
- * Returns the free capacity that a charge needs. A call that reserves nothing needs one unit, since
- * it may report its usage later. A call that can neither fit nor be refused needs the whole
- * capacity, and goes into debt.
+ * Returns the free units that a rate or budget must have to grant a charge. That is at least one,
+ * since a call that reserves nothing may report its usage later. It is at most the whole capacity,
+ * so an oversized call that cannot be refused still runs, and overdraws.
  */
 export function neededOf(charge: Units, { unit, count }: Rate | Budget): number {
   return Math.min(Math.max(1, countOf(charge, unit)), count);
@@ -166,8 +166,8 @@ export function withGrant(reading: MeterReading, charge: Units): Meter {
 }
 
 /**
- * Moves `paceMs` by the time that `count` units take, which may be negative. The result is at most
- * one period ahead.
+ * Advances a rate's pacing clock by the time that `count` units take at that rate. `count` may be
+ * negative. The clock stays at most one period ahead of now.
  */
 function paced(use: RateUse, rate: Rate, { count, nowMs }: Amount): RateUse {
   const paceMs = Math.max(use.paceMs, nowMs) + (count * rate.periodMs) / rate.count;
@@ -195,7 +195,8 @@ function taken(use: RateUse, { count, nowMs }: Amount): RateUse {
   const sliceMs = Math.ceil(use.periodMs / SLICES);
   const returnsAtMs = (Math.floor((nowMs + use.periodMs) / sliceMs) + 1) * sliceMs;
   const last = use.slices.at(-1);
-  // A new leader's clock may be behind, so the last slice may end later than the computed one.
+  // Merge into the last slice of the sliding window if that ends no earlier. It may even end later,
+  // since a new leader's clock may be behind.
   const slices =
     last !== undefined && last[0] >= returnsAtMs
       ? use.slices.with(-1, [last[0], clampCount(last[1] + count)])
@@ -225,7 +226,7 @@ export function withSettlement(reading: MeterReading, settlement: Settlement): M
   const { meter, limits, nowMs } = reading;
   const rates = limits.rates.map((rate) => {
     const use = useOfRate(reading, rate);
-    // A call counts against the rate whatever its outcome.
+    // The unit `calls` is never refunded: a call counts against the rate whatever its outcome.
     const count = rate.unit === CALLS_UNIT ? 0 : differenceOf(settlement, rate.unit);
     if (count > 0) return paced(taken(use, { count, nowMs }), rate, { count, nowMs });
     const earliestMs = settlement.grantedMs + rate.periodMs;
@@ -236,8 +237,9 @@ export function withSettlement(reading: MeterReading, settlement: Settlement): M
 }
 
 /**
- * Refunds `count` units from the earliest slices that can contain the start. If that is too early a
- * slice, the units stay counted for longer, so the level's usage is never underestimated.
+ * Refunds `count` units from a rate's sliding window, beginning with the earliest slice in which
+ * the call can have started. If the call started in a later slice, its units stay counted for
+ * longer, so usage is never underestimated.
  */
 function returned(use: RateUse, count: number, earliestMs: number): RateUse {
   let left = count;
@@ -249,7 +251,10 @@ function returned(use: RateUse, count: number, earliestMs: number): RateUse {
   return { ...use, slices: slices.filter(([, present]) => present > 0) };
 }
 
-/** Applies a settlement to the budgets that are still in the period of its grant. */
+/**
+ * Corrects budgets by the difference between the units used and reserved. Skips a budget whose
+ * period began after the grant.
+ */
 function settledBudgets({ meter }: MeterReading, settlement: Settlement): readonly BudgetUse[] {
   return meter.budgets.map((use) =>
     settlement.grantedMs < use.fromMs

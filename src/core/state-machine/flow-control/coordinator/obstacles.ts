@@ -20,11 +20,15 @@ import { deferralTag, placeholderTag, readTag, splitCost } from "./queue-names.t
 type StateAtTime = Pick<Turn, "state" | "nowMs">;
 
 /**
- * Deferred costs are rounded to this many steps of a budget, which bounds a key's deferred queues.
+ * The cost of a ticket that a budget defers is rounded down to one of this many steps of the
+ * budget. Each step has its own queue, so this bounds their number.
  */
 const BUDGET_STEPS = 100;
 
-/** Returns the block that keeps a ticket waiting, or undefined if the ticket fits. */
+/**
+ * Returns the block (marker of exhausted capacity) that keeps a ticket waiting, or undefined if the
+ * ticket fits.
+ */
 export function findObstacle(
   turn: StateAtTime,
   ticket: Ticket,
@@ -83,7 +87,11 @@ function findPlaceholderBlock(
   return undefined;
 }
 
-/** Returns the minimum costs for which the placeholders of deferred calls count, cheapest first. */
+/**
+ * Returns the cost thresholds of the placeholders under a counter name, cheapest first. A
+ * placeholder of a call that a budget has deferred counts only against tickets that cost at least
+ * its threshold.
+ */
 function minCostsAt({ state }: StateAtTime, name: string): readonly Units[number][] {
   return state.flow
     .costedPlaceholders(name)
@@ -92,7 +100,10 @@ function minCostsAt({ state }: StateAtTime, name: string): readonly Units[number
     .sort(([, left], [, right]) => left - right);
 }
 
-/** Returns whether slots and placeholders together fill a level for the tickets with this tag. */
+/**
+ * Returns whether the slots in use plus the placeholders that count against this tag reach the
+ * concurrency of a limit path.
+ */
 function isFilled(
   { state: { flow } }: StateAtTime,
   { path, rule }: LimitLevel,
@@ -107,7 +118,10 @@ function isFilled(
   return rule !== undefined && taken >= rule.concurrency;
 }
 
-/** Returns whether a tag's block still applies. Ending it needlessly would touch all its queues. */
+/**
+ * Returns whether the reason for blocking a side queue (tagged queue) still holds. Removing the
+ * block needlessly would touch every queue with that tag.
+ */
 export function stillBlocks(
   turn: StateAtTime,
   { path, tag = "", unit, needs }: LevelBlock,
@@ -140,8 +154,8 @@ export function findDeferredFirst(
       continue;
     const first = headOf(state, queue).ticket;
     const block = findObstacle(turn, first, ruledLevels(state.rules(), first.path));
-    // A block on a shared rate also stops `ticket`, so the deferred ticket stays first. Other
-    // blocks would not stop it.
+    // A rate that both tickets share also blocks `ticket`, so the deferred ticket stays first. If
+    // anything else blocks the deferred ticket, `ticket` may pass.
     const isShared = block?.cause === "rate" && levelsOf(ticket.path).includes(block.path);
     if (block === undefined || isShared) return queue;
   }

@@ -1,20 +1,23 @@
 /**
- * The names of the nodes in the fair queueing tree. The components of `openai/3/acme/=/new` are the
- * limit, a class of tickets, a key, a marker for the tickets whose path ends at that key, and their
- * kind. A ticket that was moved aside to let others pass has a tag after its kind:
- * `new~over.1.5000.tokens`.
+ * The names of the nodes in the fair queueing tree. The components of `openai/3/acme/=/new` are:
+ * the limit, the ticket class, the next component of the limit path, a marker that the path ends
+ * here, and the kind of ticket. A side queue, for tickets that were moved aside to let others pass,
+ * has a tag after the kind: `new~over.1.5000.tokens`.
  */
 import type { Units } from "#core/model/index";
 import { ALL_LEVELS, rootOf, type Ticket } from "../tickets.ts";
 
-/** Markers in node names. No component of a path can be or contain any of the three. */
+/**
+ * A marker in the names of fair-queueing nodes. No component of a limit path can contain it, or the
+ * two markers below.
+ */
 export const PATH_END_MARK = "=";
 const TAG_MARK = "~";
 const COST_MARK = ">";
 
 /**
- * All tickets of a class need the same resources, so a block skips either all of them or none. The
- * class name of an ordinary start is just its priority.
+ * A class of tickets that have the same priority and need the same kinds of capacity, so a shortage
+ * blocks either all of them or none. The class of ordinary starts is named by just its priority.
  */
 export interface TicketClass {
   readonly priority: number;
@@ -38,7 +41,8 @@ export function queueName(ticket: Ticket, needsUnits: boolean, tag?: string): st
 }
 
 /**
- * A `yielded` ticket is served as early as a resumed call's, but may be refused like a new call's.
+ * Returns the last component of a ticket's queue name. `yielded` is for a new call that gave an
+ * earlier grant back: it is served as early as a resumed call, but may still be refused.
  */
 function kindOf({ kind, isYielded }: Ticket): string {
   if (isYielded !== true) return kind;
@@ -57,7 +61,7 @@ export function readClass(component: string): TicketClass {
   return { priority, slotLevels, needsUnits, needsBudget: units === NEEDS.all };
 }
 
-/** Returns the path of the level that a node belongs to. */
+/** Returns the limit path that a node of the fair queueing tree belongs to. */
 export function pathOfNode(name: string): string {
   const [root = "", , ...rest] = name.split("/");
   const own = rest.indexOf(PATH_END_MARK);
@@ -76,25 +80,28 @@ export function isRefusableQueue(name: string): boolean {
 }
 
 /**
- * Returns the tag for tickets that the budget at `depth` defers, and that cost at least `count`.
+ * Returns the tag of the side queue for tickets that cost at least `count`, and wait because the
+ * budget at `depth` of their path cannot cover that.
  */
 export function deferralTag(depth: number, unit: string, count: number): string {
   return `over.${depth}.${count}.${unit}`;
 }
 
 /**
- * Returns the tag shared by the placeholders at a depth and the tickets that they count against.
+ * Returns the tag under which placeholders are counted, and under which the tickets that they block
+ * wait. It consists of the path depth, the priority, and the limit that the call needs next.
  *
  * @param minCost the deferred cost, for placeholders whose calls a budget has deferred
  */
 export function placeholderTag(depth: number, ticket: Ticket, minCost?: Units[number]): string {
-  // Records have their own, or a backlog that no limit refuses would keep calls from their refusal.
+  // Tickets of ingested records get a separate tag. Their backlog is never refused, so its
+  // placeholders would keep other calls from reaching the limit that would refuse them.
   const rank = ticket.kind === "patient" ? `${ticket.priority}p` : ticket.priority;
   const tag = `next.${depth}.${rank}.${ticket.nextLimit?.replaceAll("/", "|")}`;
   return minCost === undefined ? tag : [tag, ...minCost].join(COST_MARK);
 }
 
-/** Splits the tag or counter name of placeholders into its base and its optional cost. */
+/** Splits a placeholder tag or counter name into its base and its optional minimum cost. */
 export function splitCost(name: string): readonly [base: string, minCost?: Units[number]] {
   const [base = "", unit, count] = name.split(COST_MARK);
   return unit === undefined ? [base] : [base, [unit, Number(count)]];
@@ -102,9 +109,12 @@ export function splitCost(name: string): readonly [base: string, minCost?: Units
 
 export interface QueueTag {
   readonly tag: string;
-  /** The level that blocks the queue. */
+  /** The limit path whose lack of capacity blocks the queue. */
   readonly path: string;
-  /** The unit of the budget, if the queue has deferred tickets. */
+  /**
+   * The unit of the budget, if the queue's tickets wait because that budget cannot cover their
+   * cost.
+   */
   readonly unit: string | undefined;
   /** The minimum cost of the deferred tickets in the queue. */
   readonly count: number;

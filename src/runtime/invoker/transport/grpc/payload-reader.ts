@@ -25,7 +25,10 @@ export class GrpcPayloadReader {
     return this.#headBytes === 0 && this.#restBytes === 0;
   }
 
-  /** @throws PieceError */
+  /**
+   * Parses the next chunk of the response, and passes on its payload bytes.
+   * @throws GrpcFramingError if a message is malformed
+   */
   push(chunk: Uint8Array): void {
     let at = 0;
     while (at < chunk.length) {
@@ -50,7 +53,8 @@ export class GrpcPayloadReader {
       this.#headBytes = 0;
       return;
     }
-    // The tag, then the length, whose last byte has no high bit.
+    // Read the protobuf field tag, then the varint length, which ends at a byte without the high
+    // bit.
     if (this.#headBytes < PREFIX_BYTES + 2) {
       if (this.#headBytes > PREFIX_BYTES && byte !== DATA) {
         throw new GrpcFramingError("a message has other fields than data");

@@ -10,14 +10,19 @@ const CHUNK_BYTES = 256 * 1024;
 
 export interface BufferedStreamOptions {
   readonly handlers: StreamHandlers;
-  /** Rejects with a `TransportError`. */
+  /**
+   * Sends the whole request and resolves with the whole response. Rejects with a `TransportError`.
+   */
   exchange(body: Buffer): Promise<FetchedResponse>;
   onOver(): void;
 }
 
 export class BufferedStream implements RequestStream {
   readonly bufferedBytes = 0;
-  /** Set by the transport. */
+  /**
+   * True while the function may be running, during which its steps are invisible. The transport
+   * sets it.
+   */
   hidesSteps = false;
   /** Set by the transport: Lambda may have the request, and has not throttled it. */
   isSent = false;
@@ -91,7 +96,7 @@ export class BufferedStream implements RequestStream {
     }
   }
 
-  /** Returns false if the stream was already over. */
+  /** Marks the stream as ended and frees its buffers. Returns false if it had already ended. */
   #finish(): boolean {
     if (this.#isOver) return false;
     this.#isOver = true;

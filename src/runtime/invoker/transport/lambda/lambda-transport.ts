@@ -44,8 +44,9 @@ const SENDS_MAX = 8;
 const CALL_MS_MAX = 16 * 60_000;
 const THROTTLED = 429;
 /**
- * Error codes that are passed on, since callers handle them specially. Others are replaced, since
- * callers' advice for them is about users' own hosts.
+ * Transport error codes that are passed on unchanged, since callers handle them specially. Other
+ * codes are replaced, since their troubleshooting hints apply to self-hosted deployments, not to
+ * Lambda.
  */
 const KEPT_CODES = new Set([
   "ADDRESS_FORBIDDEN",
@@ -110,8 +111,8 @@ export class LambdaTransport implements Transport {
       const failure = lambdaFailureOf(answer);
       if (failure === undefined) return await decodeResult(answer.body);
       if (answer.status !== THROTTLED) throw failure;
-      // Restart the count if Lambda finished other calls meanwhile, since this call was then just
-      // unlucky.
+      // Reset the count of throttled sends if Lambda finished other calls meanwhile, since this
+      // call was then just unlucky.
       refusals = finishedCount === this.#throttle.finishedCount ? refusals + 1 : 1;
       finishedCount = this.#throttle.finishedCount;
       if (refusals < SENDS_MAX) continue;
@@ -142,7 +143,7 @@ export class LambdaTransport implements Transport {
     const answer = await fetchOnce(transport, {
       ...{ method: "POST", path, headers: Object.entries(signed), body, signal, scheduler },
       timeoutMs: CALL_MS_MAX,
-      // AWS allows results to be a few bytes larger.
+      // AWS lets a result exceed the payload limit by a few bytes.
       bodyBytesMax: LAMBDA_PAYLOAD_BYTES_MAX + 1024,
     });
     stream.hidesSteps = answer.status === 200;

@@ -20,7 +20,7 @@ type Waiter = PromiseWithResolvers<void>;
 export class LambdaThrottle {
   readonly #scheduler: Scheduler;
   readonly #jitter: () => number;
-  /** Calls that were refused before go first. */
+  /** Queued calls that Lambda has throttled before. They start before new calls. */
   readonly #refused = new Set<Waiter>();
   readonly #fresh = new Set<Waiter>();
   #running = 0;

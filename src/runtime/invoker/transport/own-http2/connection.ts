@@ -55,7 +55,10 @@ import type { Http2Stream } from "./stream.ts";
 const STALLED_MS = 100;
 /** Time for which a connection is avoided after it refused a stream, if there is another. */
 const REFUSAL_PAUSE_MS = 100;
-/** Unproductive frames that a peer may send per stream and per DATA frame of ours. */
+/**
+ * Flood protection: each stream, and each DATA frame that we send, allows the peer this many more
+ * frames that do no useful work.
+ */
 const FLOOD_EARNED_PER_STREAM = 16;
 const FLOOD_EARNED_PER_DATA_FRAME = 4;
 const EMPTY = Buffer.alloc(0);
@@ -101,7 +104,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
   #goawayLastStreamId = UINT31_MAX;
   readonly #receiveWindow: ReceiveWindow;
   readonly #waiting = new WaitingSenders();
-  /** Streams that are receiving something large at the moment. */
+  /** Number of streams that are currently receiving a large response. */
   #bulkCount = 0;
   /** The time at which the peer's window ran out. Only meaningful while the window is empty. */
   #blockedAtMs = 0;
@@ -288,7 +291,10 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     this.#writer.schedule();
   }
 
-  /** Returns window for bytes that a stream had buffered, and has now read or dropped. */
+  /**
+   * Returns flow-control credit to the peer for bytes that a stream had buffered, and has now read
+   * or dropped.
+   */
   releaseHeld(bytes: number): void {
     this.#receiveWindow.hold(-bytes);
     this.#returnCredit();
@@ -336,8 +342,8 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
   }
 
   onSettingsAck(): void {
-    // Our settings only raise limits (windows) or request less (table, header list), so what we
-    // accept does not depend on whether the peer has seen them.
+    // Only measure the round trip. Our settings just raise windows or request smaller header
+    // limits, so what we accept does not depend on this acknowledgement.
     this.path.noteAnswer(this.#connectedAtMs);
   }
 
@@ -476,7 +482,8 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
         throw new ConnectionFault(HTTP2_ERROR.PROTOCOL_ERROR, "Peer speaks HTTP/1, not HTTP/2");
       }
       this.#parser.push(buffer, bytes);
-      // Streams may be waiting for this sign of life.
+      // The pinged peer is alive, so streams that were queued during the ping can use this
+      // connection.
       if (wasProbing && this.freeSlots > 0) this.#owner.onSlotsChanged(this);
     } catch (error) {
       if (!(error instanceof ConnectionFault)) {

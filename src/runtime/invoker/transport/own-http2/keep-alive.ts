@@ -24,7 +24,8 @@ const TRUSTED_ROUND_TRIPS = 25;
 const TRUSTED_MS_MIN = 20;
 const TRUSTED_MS_MAX = 500;
 /**
- * From this round-trip time on, opening another connection is cheaper than waiting a round trip.
+ * A peer with at least this round-trip time counts as distant: opening another connection is then
+ * cheaper than waiting a round trip.
  */
 const FAR_MS_MIN = 5;
 /**
@@ -33,7 +34,9 @@ const FAR_MS_MIN = 5;
  */
 const PROBE_TIMEOUT_MS_MIN = 10;
 const PROBE_TIMEOUT_MS_MAX = 1000;
-/** Peers that limit the rate of pings tolerate this many early ones. */
+/**
+ * Peers that enforce a minimum interval between pings tolerate this many pings that come too early.
+ */
 const EARLY_PINGS_MAX = 2;
 /** Weight of the latest ping in the moving average of ping times. */
 const LATEST_SHARE = 0.25;
@@ -65,7 +68,10 @@ export class KeepAlive {
   /** The time at which the outstanding ping was sent. */
   #probedAtMs: number | undefined;
   #pingedAtMs = Number.NEGATIVE_INFINITY;
-  /** Early pings since the peer last sent anything on a stream. */
+  /**
+   * Pings sent before the minimum ping interval had passed, since the peer last sent anything on a
+   * stream.
+   */
   #earlyPings = 0;
 
   constructor(options: {
@@ -157,7 +163,10 @@ export class KeepAlive {
     return this.#earlyPings < EARLY_PINGS_MAX || !this.#isEarly(nowMs);
   }
 
-  /** Without a stream every ping is early. */
+  /**
+   * True if a ping now would violate the minimum ping interval, if one is set. Without an open
+   * stream, every ping violates it.
+   */
   #isEarly(nowMs: number): boolean {
     if (this.#pingPauseMs === 0) return false;
     return !this.hasStreams || nowMs - this.#pingedAtMs < this.#pingPauseMs;

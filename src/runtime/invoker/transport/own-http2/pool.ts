@@ -28,7 +28,8 @@ import { Http2Stream, type StreamQueue } from "./stream.ts";
 /** Maximum of connections that are opened to spread load, rather than because slots ran out. */
 const SPREAD_CONNECTIONS_MAX = 64;
 /**
- * For a distant peer, one connection is opened per this many peer windows of queued request data.
+ * For a distant peer, the pool opens one connection for every this many flow-control windows of
+ * queued request data.
  */
 const PEER_WINDOWS_PER_CONNECTION = 2;
 /** After a failure to add a connection, no other is opened for this long. */
@@ -159,7 +160,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     this.#failQueued(new TransportError("GOAWAY", message, { retrySafe: true }));
   }
 
-  /** False if all remaining connections have an overdue ping. */
+  /** True if some connection has no overdue ping, and so may still take streams. */
   #hasOthersToTry(): boolean {
     const nowMs = this.#nowMs();
     return this.#connections.some(({ path }) => !path.isOverdue(nowMs));
@@ -171,7 +172,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
       this.#connectPause = undefined;
       if (this.#queuedCount > 0) this.#connectIfNeeded();
     });
-    // Meanwhile, use even the busy connections.
+    // While connecting is paused, give queued streams even to busy connections.
     this.#dispatch();
   }
 
@@ -189,8 +190,8 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     for (const connection of this.#connections) {
       if (connection.freeSlots <= 0) continue;
       if (!connection.path.isTrusted(nowMs)) {
-        // Skip it: pinging many busy connections in turn takes so long that the first is quiet
-        // again.
+        // Do not ping a busy connection. Pinging many of them in turn takes so long that the first
+        // would need another ping.
         if (mayConnect && connection.isBusy(nowMs)) continue;
         if (!connection.path.isOverdue(nowMs)) {
           this.#probe(connection);
@@ -305,8 +306,8 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
       if (connection.freeSlots > 0) hasSlots = true;
       if (!connection.isPromising(nowMs)) continue;
       expected += Math.max(this.#slotsExpected, 1);
-      // Streams depend on this ping, which may never be acknowledged, so make sure that the timer
-      // runs.
+      // Queued streams wait for this connection's ping, which may never be acknowledged. Make sure
+      // that its timeout is running.
       if (!connection.isConnecting) this.#probe(connection);
     }
     const connectionsMax = hasSlots ? this.#spreadMax : this.#options.connectionsMax;
@@ -338,7 +339,10 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     this.#connections.push(connection);
   }
 
-  /** Fails a stream on the next tick, since callbacks must never run inside a call by the user. */
+  /**
+   * Fails a stream on the next tick, since its callbacks must never run synchronously inside a
+   * method of the transport.
+   */
   #failLater(stream: Http2Stream, error: TransportError): void {
     this.#options.metrics.streamsFailed.add();
     process.nextTick(() => stream.fail(error));

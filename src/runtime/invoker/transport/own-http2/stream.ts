@@ -89,7 +89,10 @@ export class Http2Stream implements RequestStream {
   #heldHead = 0;
   #drainScheduled = false;
   #terminal: "end" | TransportError | undefined;
-  /** The connection whose window gets held bytes back, even after this stream is detached. */
+  /**
+   * The connection that gets flow-control credit back when buffered bytes are read, even after this
+   * stream is detached from it.
+   */
   #creditTo: Http2Connection | undefined;
 
   constructor(options: {
@@ -218,8 +221,8 @@ export class Http2Stream implements RequestStream {
   }
 
   /**
-   * If the stream's window is open, it waits for the connection. Otherwise it waits for
-   * WINDOW_UPDATE.
+   * Queues the stream at the connection for sending, unless the stream's own window is empty. In
+   * that case it waits for a WINDOW_UPDATE.
    */
   #parkUnlessWindowClosed(connection: Http2Connection): void {
     if (this.sendWindow > 0) connection.park(this);

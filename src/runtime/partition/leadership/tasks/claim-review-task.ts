@@ -8,17 +8,23 @@ import { CLAIMS } from "#runtime/partition-store/rows/limit-rows";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 import type { UnusedGrants } from "../paused-services.ts";
 
-/** Rows read between two pauses, which is also the most that one record reviews. */
+/**
+ * Invocations read between two pauses of the scan, which is also the most that one log record
+ * reviews.
+ */
 const PAGE_ROWS = 256;
 const PAGE_PAUSE_MS = 10;
 
-/** An invocation with its claims. Rows from the index of running invocations have no claims. */
+/**
+ * An invocation with its flow control state (claims), which is undefined if it comes from the index
+ * of running invocations.
+ */
 type Row = readonly [InvocationId, Claims | undefined];
 
 /**
- * Scans a partition's claims after an election, a change of limits, or when paused services resume.
- * Proposes a review of the claims that the current rules would change; see
- * `flow-control/claim-review.ts`.
+ * Scans the flow control state (claims) of a partition's invocations after an election, a change of
+ * limits, or when paused services resume. Proposes a review for those that the current rules would
+ * change; see `flow-control/claim-review.ts`.
  */
 export class ClaimReviewTask implements LeaderTask {
   readonly effectKinds = ["limits-changed"] as const;
@@ -94,8 +100,8 @@ export class ClaimReviewTask implements LeaderTask {
   async #review(page: readonly Row[]): Promise<boolean> {
     const { store, paused, apply } = this.#context;
     const holders = paused() === undefined || this.#isClosed ? [] : await this.#findHolders(page);
-    // No service can resume between this check and the proposal, so no running attempt loses its
-    // slots.
+    // No service can resume between this check and the proposal, so the review frees only the slots
+    // of paused invocations.
     const released = paused()?.released;
     const held = holders.flatMap(([id, service]) => (released?.has(service) === false ? id : []));
     const reviewed = page.flatMap(([id, claims]) =>

@@ -7,10 +7,13 @@ import type { LeaderTask, TaskContext } from "../leader-task.ts";
 /** Longest delay of a system timer. For later due times, the timer is re-armed. */
 const DELAY_MAX_MS = 60_000;
 const RETRY_DELAY_MS = 20;
-/** Most idle meters that one record removes. */
+/** Most idle meters (usage counters of rates and budgets) that one log record removes. */
 const IDLE_MAX = 256;
 
-/** Wakes the limits of a partition when a block or a wait is due, and removes idle meters. */
+/**
+ * Wakes a partition's flow control when a blocked limit is due to reopen or a wait ends. Also
+ * removes the usage counters (meters) of idle limits.
+ */
 export class LimitTask implements LeaderTask {
   readonly effectKinds = ["limits-due", "limit-refused"] as const;
   readonly #context: TaskContext;

@@ -20,9 +20,12 @@ import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
 /** Most objects in one record. */
 const STEP_OBJECTS = 32;
-/** Number of a record's objects whose rows are read in one event loop iteration. */
+/**
+ * When prefetching for a log record, the rows of this many objects are read per event loop
+ * iteration.
+ */
 const READ_OBJECTS = 8;
-/** Number of object names that a walk reads at a time. */
+/** Number of object names that a scan of a service's objects reads at a time. */
 const WALK_PAGE = 1_000;
 const RETRY_MS = 100;
 /** Longest delay of a system timer. For later due times, the timer is re-armed. */
@@ -45,8 +48,8 @@ class ServiceState {
   /** Monotonic time since which no further expiry handler could be started. */
   blockedAtMs: number | undefined;
   /**
-   * The current walk over the service's objects, with the next names. The store was flushed before
-   * it began.
+   * The current scan of the service's objects, with the names to process next. The store was
+   * flushed before it began.
    */
   walk: { readonly number: number; names: string[]; end: string | undefined } | undefined;
 }
@@ -101,7 +104,8 @@ export class ObjectTask implements LeaderTask {
     if (effect.kind !== "objects-due") return;
     const tended = this.#tendedOf(effect.service);
     if (effect.timeMs !== undefined) tended.window.note(effect.timeMs);
-    // A handler has ended, or the rule has changed.
+    // An effect without a time means that an expiry handler has ended or the expiry rule has
+    // changed, so expiry may be unblocked.
     if (!effect.timeMs) tended.blockedAtMs = undefined;
     this.#arm();
   }
@@ -197,11 +201,13 @@ export class ObjectTask implements LeaderTask {
         : findHandler(services.schema(), { service, handler: row.handler });
     const callee = entry && { handler: entry.plainTarget.handler, retention: entry.retention };
     if (!isCurrent || (callee === undefined && row.handler !== undefined)) {
-      // This node's registry briefly differs from the registry that the rule came from.
+      // This node's registry briefly differs from the one that the stored expiry rule came from.
+      // Try again after a pause.
       await this.#pause();
       return;
     }
-    // Set this before the read, since a handler that ends during the read must be able to clear it.
+    // Mark expiry as blocked before the read, since a handler that ends during the read must be
+    // able to clear the mark.
     tended.blockedAtMs = services.clock.monotonicMs();
     const running = await store.readStored((state) => runningHandlers(state, row).length);
     const countMax = callee === undefined ? STEP_OBJECTS : EXPIRY_HANDLERS_MAX - running;
@@ -255,13 +261,16 @@ export class ObjectTask implements LeaderTask {
     return { callId: id, flow: allows(services.format(), "limited-expiry") ? flow : undefined };
   }
 
-  /** Applies a step. Resolves with false, after a pause, if the log does not accept it. */
+  /**
+   * Proposes one step of background work on objects, and waits until it is applied. Resolves with
+   * false, after a pause, if the log does not accept it.
+   */
   async #apply(step: CatalogueStep, objectCount: number): Promise<boolean> {
     const { signal } = this.#closed;
     signal.throwIfAborted();
     const apply = async () => {
-      // Load the rows first. Once the step is in the log, later calls would have to wait for these
-      // reads.
+      // Prefetch the objects' rows before proposing. Once the record is in the log, later calls
+      // would have to wait for these reads.
       await preloadObjectRows(step, this.#context.store, READ_OBJECTS);
       signal.throwIfAborted();
       return this.#context.apply({ kind: "tend-objects", step });

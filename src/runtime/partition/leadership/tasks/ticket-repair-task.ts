@@ -7,8 +7,8 @@ import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
 const FIRST_ROUND_MS = 5_000;
 /**
- * Pause between rounds. They never stop, because a leader cannot tell when another partition is
- * rolled back.
+ * Pause between two rounds of resending limit tickets. The rounds never stop, because a leader
+ * cannot tell when another partition is rolled back.
  */
 const ROUND_PAUSE_MS = 60_000;
 const PAGE_PAUSE_MS = 1_000;
@@ -24,9 +24,9 @@ interface Cursor<Name> {
 }
 
 /**
- * Slowly resends the tickets that this partition shares with other partitions; see
- * `flow-control/repair.ts`. A ticket cannot get lost if its coordinator and its invocation are in
- * the same partition.
+ * Slowly resends the tickets (requests of calls to limits) that this partition shares with other
+ * partitions, in case a rollback lost them; see `flow-control/repair.ts`. A ticket cannot get lost
+ * if the limit's coordinator and the invocation are in the same partition.
  */
 export class TicketRepairTask implements LeaderTask {
   readonly #context: TaskContext;

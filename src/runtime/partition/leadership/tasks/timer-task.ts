@@ -28,15 +28,16 @@ export class TimerTask implements LeaderTask {
       queue.set(effect.timer);
       return;
     }
-    // If more services resume meanwhile, the new queue finds the timer in the store.
+    // If a paused service resumes during this check, the timer queue is replaced, and the new queue
+    // finds the timer in the store.
     paused
       .select([effect.timer])
       .then(([timer]) => timer && queue.set(timer), this.#context.onError);
   }
 
   /**
-   * Replaces the queue, which lacks the timers that were held. A timer that just fired may fire
-   * again.
+   * Rebuilds the timer queue when paused services resume, since the old queue lacks their timers. A
+   * timer that just fired may fire again.
    */
   onResume(): void {
     this.queue.close();
@@ -66,8 +67,8 @@ export class TimerTask implements LeaderTask {
   }
 
   /**
-   * Proposes ordinary timers directly. Schedule timers go to the runner, which works out what is
-   * due.
+   * Proposes a log record that fires these timers. The timers of schedules go to the
+   * `ScheduleRunner` instead, which works out which calls are due.
    */
   #fire(timers: readonly Timer[]): boolean {
     const others = timers.filter((timer) => timer.kind !== "schedule");

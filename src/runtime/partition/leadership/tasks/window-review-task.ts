@@ -7,16 +7,16 @@ const TIMERS_MAX = 256;
 const RETRY_MS = 20;
 
 /**
- * Runs the open debounces and batches of a handler that no longer has that mode, so that their
- * input does not run after the handler's newer calls.
+ * Runs pending debounced and batched calls early once their handler is no longer configured to
+ * debounce or batch, so that they do not run after the handler's newer calls.
  *
- * The task fires the timers of those groups early: after an election, after each registry change,
+ * The task fires the timers of those call groups: after an election, after each registry change,
  * and when a call that was accepted before the change arrives after it.
  */
 export class WindowReviewTask implements LeaderTask {
   readonly effectKinds = ["window-opened"] as const;
   readonly #context: TaskContext;
-  /** The registry version for which the last walk was queued. */
+  /** The registry version for which the last scan of the call groups was queued. */
   #version: number | undefined;
   #walks = Promise.resolve();
   #isClosed = false;
@@ -61,8 +61,8 @@ export class WindowReviewTask implements LeaderTask {
       if (window === undefined || handler === undefined) continue;
       const mode = waiting[0]?.call === undefined ? "debounce" : "batch";
       if (this.#gathers({ service, handler, mode })) continue;
-      // Fire both times: if later calls extended the window, the first timer only reschedules
-      // itself.
+      // Fire a timer for both the wake time and the due time: if later calls extended the window,
+      // the first timer only reschedules itself.
       for (const timeMs of new Set([window.wakeMs, window.dueMs])) {
         timers.push({ kind: "group", timeMs, groupId });
       }
@@ -73,8 +73,8 @@ export class WindowReviewTask implements LeaderTask {
   }
 
   /**
-   * Returns true if the handler still has this mode. Also true for an unregistered handler, which
-   * this node may just not know yet.
+   * Returns true if the handler is still configured for this mode (debounce or batch). Also true
+   * for an unregistered handler, since this node's registry may be stale.
    */
   #gathers({ service, handler, mode }: Record<"service" | "handler" | "mode", string>): boolean {
     const found = this.#context.services.schema().resolveHandler(service, handler);
